@@ -1,12 +1,20 @@
-//! The logger's side of the epoch protocol: which epoch it has promised, and where its log differs from the
-//! leader's history.
+//! The logger's side of the epoch protocol, in which the logger is a Paxos acceptor and an epoch is a ballot.
+//!
+//! A logger that has promised an epoch rejects frames from the leaders of earlier ones. When it follows a new
+//! leader's *session* (the frame stream of one epoch), it backs up until its log matches the leader's
+//! history, and truncates only after a match. It acknowledges nothing until its log contains the epoch's
+//! `EpochStart`. Together these rules keep a committed frame in every later history.
+//!
+//! The acceptor only makes decisions and leaves all I/O to the caller, so the model checker runs the same
+//! code as the logger.
 
 use crate::planted::{Fault, planted};
 use serde::{Deserialize, Serialize};
 use wire::{Epoch, Position, Seq};
 
-/// A logger's promise: it accepts no frames of sessions below this epoch, and in this epoch only those of the
-/// process with this nonce. It must be synced before the logger responds.
+/// A logger's promise to reject frames from leaders of earlier epochs, and to accept frames in this epoch
+/// only from the sequencer process with this nonce. The logger must sync the promise to disk before it
+/// responds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Promise {
     /// The promised epoch.
@@ -15,7 +23,7 @@ pub struct Promise {
     pub nonce: u64,
 }
 
-/// What the protocol needs to know of a log.
+/// Read-only access to the positions in a logger's log.
 pub trait LogView {
     /// The position of the last frame, or [`Position::GENESIS`] if the log is empty.
     fn last(&self) -> Position;
@@ -23,12 +31,12 @@ pub trait LogView {
     fn position_of(&self, seq: Seq) -> Option<Position>;
 }
 
-/// What the protocol needs to know of a frame.
+/// The parts of a sequenced frame that the epoch protocol inspects.
 pub trait StampedFrame {
     /// The position of the frame.
     fn position(&self) -> Position;
-    /// Whether the frame directly follows this position: its sequence number is the next one, and its chain
-    /// value continues.
+    /// Whether the frame directly follows `previous`: it has the next sequence number and extends the hash
+    /// chain.
     fn follows(&self, previous: Position) -> bool;
 }
 
@@ -53,7 +61,7 @@ pub enum PrepareOutcome {
     Refused,
 }
 
-/// A session to follow.
+/// Tells the logger where to start following a new leader's session (the frame stream of its epoch).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SessionStart {
     /// The epoch of the session.
@@ -64,22 +72,23 @@ pub struct SessionStart {
     pub promise: Option<Promise>,
 }
 
-/// What to do with a frame of the followed session.
+/// What the logger must do with a frame received from the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FrameAction {
     /// Append the frame.
     Append,
     /// The log already holds the frame.
     Skip,
-    /// The log differs from the history after this frame: truncate it there, then append.
+    /// The log diverges from the leader's history after this sequence number. Truncate it there, then append.
     TruncateAfter(Seq),
-    /// The log differs at an earlier frame: follow the session again from this frame on.
+    /// The log diverges at an earlier frame. Request the leader's stream again, starting at this sequence
+    /// number.
     RewindTo(Seq),
     /// The frame belongs to no history that this logger may accept.
     Reject,
 }
 
-/// The followed session.
+/// The logger's progress through the current leader's frame stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Session {
     epoch: Epoch,
@@ -91,16 +100,16 @@ struct Session {
 
 /// One logger's state in the epoch protocol.
 ///
-/// A single thread must handle promises, truncations and appends, so that they have one order.
+/// A single thread must handle promises, truncations and appends, so that they are totally ordered.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Acceptor {
     promise: Promise,
-    /// Its epoch is always the promised one.
+    /// The session being followed, if any. It always belongs to the promised epoch.
     session: Option<Session>,
 }
 
 impl Acceptor {
-    /// The state after a start, with the promise that was read from the disk.
+    /// Creates the acceptor at startup, with the promise that was read from disk.
     #[must_use]
     pub fn new(promise: Promise) -> Self {
         Self { promise, session: None }
@@ -135,8 +144,8 @@ impl Acceptor {
         }
     }
 
-    /// Handles the announcement of an epoch's sequencer that it leads, with the position on which the epoch
-    /// is based. Returns the session to follow if it is a new one.
+    /// Handles a leader's heartbeat. `parent` is the last position before the leader's epoch. Returns where
+    /// to start following, or `None` if the logger already follows this epoch or its promise forbids it.
     pub fn handle_leader(
         &mut self,
         epoch: Epoch,
@@ -175,8 +184,8 @@ impl Acceptor {
             session.backtrack = session.backtrack.saturating_mul(2);
             return FrameAction::RewindTo(session.next);
         }
-        // The chain value covers all earlier frames, so the log equals the history up to `before`, and the
-        // logger never has to go back further.
+        // The hash chain covers all earlier frames, so the log matches the leader's history up to `before`
+        // and the logger never has to rewind further.
         session.next = at.seq.next();
         session.backtrack = 1;
         match log.position_of(at.seq) {
@@ -193,16 +202,16 @@ impl Acceptor {
         self.session.map(|session| session.next)
     }
 
-    /// Expects the frame again, since it could not be appended. The usual reason is a full disk.
+    /// Rewinds the next expected frame to `seq` after a failed append, usually caused by a full disk.
     pub fn expect_again(&mut self, seq: Seq) {
         if let Some(session) = &mut self.session {
             session.next = seq;
         }
     }
 
-    /// The position that may be acknowledged for a log that ends at `last`. Only positions of the session's
-    /// own epoch count: their frames include the epoch's `EpochStart`, whose chain value covers the complete
-    /// log before it.
+    /// The position that the logger may acknowledge when its log ends at `last`. Returns `None` until the log
+    /// reaches the followed epoch. Only then does it contain that epoch's `EpochStart`, whose chain hash
+    /// proves that the whole prefix matches the leader's.
     #[must_use]
     pub fn acknowledgeable(&self, last: Position) -> Option<Position> {
         let session = self.session?;
@@ -221,8 +230,8 @@ impl Acceptor {
         self.session() == Some(epoch) && last.epoch == epoch
     }
 
-    /// Whether the log may be served to the sequencer that has this logger's promise. It is still the log of
-    /// the time of the promise.
+    /// Whether the candidate for `epoch` may fetch this log. It may after the promise and until the logger
+    /// starts following that epoch, because during that time the log is unchanged.
     #[must_use]
     pub fn may_serve_candidate(&self, epoch: Epoch) -> bool {
         self.promise.epoch == epoch && self.session() != Some(epoch)

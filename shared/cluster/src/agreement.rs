@@ -15,9 +15,9 @@ pub struct DigestMismatch {
     pub one: NodeId,
     /// The engine that reported later.
     pub other: NodeId,
-    /// The position.
+    /// The position at which the digests differ.
     pub at: Position,
-    /// Their digests there.
+    /// The digests of `one` and `other`, in that order.
     pub digests: (u64, u64),
 }
 
@@ -30,10 +30,10 @@ pub struct DigestComparison {
 }
 
 impl DigestComparison {
-    /// Handles a digest of an engine.
+    /// Records an engine's digest, or compares it with the one already recorded for that sequence number.
     ///
     /// # Errors
-    /// Another engine had a different one at the same position.
+    /// Another engine reported a different digest or position for the same sequence number.
     pub fn handle_digest(&mut self, node: NodeId, reported: PositionDigest) -> Result<(), DigestMismatch> {
         let PositionDigest { position: at, digest: Digest(digest) } = reported;
         let Some(&(position, earlier, one)) = self.seen.get(&at.seq) else {

@@ -1,4 +1,12 @@
-//! How a sequencer begins an epoch: it requests promises, adopts the best log, and then starts to lead.
+//! How a sequencer becomes the leader of an epoch that it was granted (phase 1 of Paxos).
+//!
+//! The candidate collects promises from a quorum of loggers, which fences the previous leader. It then adopts
+//! the most up-to-date log among the responses, comparing the last frame's epoch first and the length second,
+//! as Raft does. Because quorums intersect, that log contains every committed frame, unless an operator has
+//! accepted a loss.
+//!
+//! Sequencers store nothing on disk, so the candidate fetches any missing frames from the logger that holds
+//! the adopted log. If that logger stops responding, the candidate chooses again without it.
 
 use crate::electorate::{Electorate, Voter};
 use crate::planted::{Fault, planted};
@@ -12,7 +20,7 @@ use wire::{Epoch, Nanos, NodeId, Position};
 pub struct Grant {
     /// The epoch.
     pub epoch: Epoch,
-    /// The sequencer that leads in it.
+    /// The sequencer that leads the epoch.
     pub sequencer: NodeId,
     /// Identifies the process of the sequencer.
     pub nonce: u64,
@@ -20,7 +28,8 @@ pub struct Grant {
     pub loggers: Electorate,
     /// The loggers whose promises are needed before the epoch can begin.
     pub quorum: Quorum,
-    /// Which frame must be acknowledged first before frames of the epoch can be committed.
+    /// Which frame opens the epoch, `EpochStart` or `EpochOpen`. Nothing commits in the epoch until a
+    /// majority has acknowledged that frame.
     pub opening: CommitStart,
     /// Whether the adopted log is known to contain all acknowledged frames.
     pub adopted: AdoptedHistory,
@@ -31,14 +40,15 @@ pub struct Grant {
 /// The promises that an epoch needs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Quorum {
-    /// Of a majority of these loggers, which voted in the last started epoch.
+    /// A majority of these loggers must promise. They are the voters of the last started epoch.
     Majority(Electorate),
-    /// Of all these loggers. No earlier votes are known, so the best log of all of them is adopted.
+    /// All of these loggers must promise. This applies to a cold start, where no earlier voter set is known
+    /// and any of them could have the most up-to-date log.
     All(Electorate),
 }
 
 impl Quorum {
-    /// The loggers that are asked.
+    /// The loggers whose promises count towards the quorum.
     #[must_use]
     pub fn voters(&self) -> &Electorate {
         match self {
@@ -62,7 +72,7 @@ impl Quorum {
 pub struct PrepareResponse {
     /// The promised epoch.
     pub epoch: Epoch,
-    /// The process that has the promise.
+    /// Identifies the sequencer process to which the promise was made.
     pub nonce: u64,
     /// The logger that responds.
     pub member: Voter,
@@ -93,9 +103,9 @@ pub enum CandidateAction {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum CandidateState {
-    /// Waits for promises: for a quorum, and then a moment longer for further ones.
+    /// Waiting for a quorum of promises, and then briefly for any stragglers.
     Requesting,
-    /// Fetches the best log.
+    /// Fetching the adopted log from `holder`.
     Fetching { holder: Voter, upto: Position, last_frame: Nanos },
     /// The epoch has begun.
     Begun,
@@ -109,11 +119,12 @@ pub struct CandidateTimeouts {
     /// How long the candidate waits for further promises once it has a quorum: another logger may have a
     /// longer log.
     pub linger: Nanos,
-    /// The time limit for further frames of the best log. After it the response of that logger is discarded.
+    /// How long the candidate waits for the next frames of the adopted log before it discards that logger's
+    /// response and chooses again.
     pub fetch: Nanos,
 }
 
-/// A sequencer's steps from the grant of an epoch to its first frame.
+/// The state machine that takes a sequencer from the grant of an epoch to the epoch's first frame.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Candidacy {
     grant: Grant,
@@ -121,7 +132,7 @@ pub struct Candidacy {
     responses: BTreeMap<Voter, Position>,
     /// The last position that the candidate knows to be committed.
     committed: Position,
-    /// The candidate holds the history to adopt up to this position.
+    /// The last position of the adopted log that the candidate has so far.
     held: Position,
     state: CandidateState,
     request_at: Nanos,
@@ -129,7 +140,7 @@ pub struct Candidacy {
 }
 
 impl Candidacy {
-    /// A candidate that holds the history up to `committed`. Every later history contains it.
+    /// Creates a candidate that has the log up to `committed`. That prefix is part of any log it can adopt.
     #[must_use]
     pub fn new(grant: Grant, committed: Position, timeouts: CandidateTimeouts, now: Nanos) -> Self {
         Self {
@@ -150,7 +161,7 @@ impl Candidacy {
         &self.grant
     }
 
-    /// The candidate holds the history to adopt up to this position.
+    /// The last position of the adopted log that the candidate has so far.
     #[must_use]
     pub fn held(&self) -> Position {
         self.held
@@ -168,8 +179,8 @@ impl Candidacy {
         }
     }
 
-    /// Handles fetched frames. The caller has checked that they follow those that were held before; `held` is
-    /// the new last position.
+    /// Records that the adopted log has been fetched up to `held`. The caller must have checked that the
+    /// fetched frames extend the hash chain.
     pub fn handle_fetched(&mut self, now: Nanos, held: Position) {
         if let CandidateState::Fetching { last_frame, .. } = &mut self.state {
             *last_frame = now;
@@ -189,8 +200,8 @@ impl Candidacy {
             CandidateState::Fetching { holder, last_frame, .. }
                 if now.since(last_frame) >= self.timeouts.fetch =>
             {
-                // Discard its response and wait for another quorum. The frames fetched from it may not be
-                // part of the next log.
+                // The holder stopped responding. Discard its response and wait for a quorum without it. Also
+                // roll back what was fetched, which may not be part of the log adopted next.
                 self.responses.remove(&holder);
                 self.held = self.committed;
                 self.state = CandidateState::Requesting;
@@ -230,8 +241,8 @@ impl Candidacy {
         Some(CandidateAction::RequestPromises)
     }
 
-    /// Chooses the best log of all responses: the one with the highest epoch of its last frame, and of those
-    /// the longest. So it contains every frame that a quorum can have committed.
+    /// Adopts the most up-to-date log among the responses: highest epoch of the last frame first, then
+    /// greatest length. That log contains every frame that a quorum can have committed.
     fn adopt(&mut self, now: Nanos) -> CandidateAction {
         let best = self.responses.iter().max_by_key(|(_, last)| {
             let epoch = if planted(Fault::AdoptLongest) { Epoch(0) } else { last.epoch };

@@ -1,7 +1,8 @@
-//! Whether a node's clock agrees with those of a majority of the loggers' hosts.
+//! Checks a node's clock against the clocks of a majority of the loggers' hosts.
 //!
-//! A process has a monotonic clock, `now`, which was set from the system's clock at its start. Each logger sends its host's system
-//! clock with its heartbeats. A leader needs a majority of the loggers anyway, so their clocks add no dependency.
+//! Each process runs on a monotonic clock, `now`, initialised from the system clock at startup. Loggers
+//! include their host's system clock in their heartbeats. A leader needs a majority of the loggers anyway, so
+//! using them as the time reference adds no dependency.
 
 use crate::planted::{Fault, planted};
 use std::collections::{BTreeMap, VecDeque};
@@ -10,11 +11,13 @@ use wire::{Nanos, NodeId};
 
 /// Clocks agree if they differ by no more than this.
 pub const CLOCK_TOLERANCE: Nanos = Nanos::from_millis(500);
-/// A smaller step of the system's clock cannot be told from the error of reading two clocks.
+/// The smallest detectable step of the system clock. Anything smaller is indistinguishable from the jitter of
+/// reading two clocks.
 const SMALLEST_STEP: Nanos = Nanos::MILLI;
-/// The readings of a logger that are kept. Only so many can contradict a clock, or confirm a step.
+/// The number of clock readings kept per logger. A logger needs a full set before it can contradict this
+/// node's clock or confirm a clock step.
 const READINGS: usize = 5;
-/// A logger's readings are forgotten after so many missing heartbeats.
+/// A logger's clock readings expire after this many heartbeat intervals without a heartbeat.
 const FORGOTTEN_AFTER: u64 = 40;
 
 /// By how much one clock is ahead of another, in nanoseconds.
@@ -29,7 +32,7 @@ impl ClockOffset {
         Self(i64::try_from(ahead).unwrap_or(if ahead < 0 { -i64::MAX } else { i64::MAX }))
     }
 
-    /// The time on the other clock.
+    /// Converts `time` from the reference clock to the offset clock.
     #[must_use]
     pub const fn add_to(self, time: Nanos) -> Nanos {
         Nanos(time.0.saturating_add_signed(self.0))
@@ -41,19 +44,19 @@ impl ClockOffset {
         Nanos(time.0.saturating_add_signed(self.0.saturating_neg()))
     }
 
-    /// This offset less another one.
+    /// Subtracts `other` from this offset, saturating on overflow.
     #[must_use]
     pub const fn minus(self, other: Self) -> Self {
         Self(self.0.saturating_sub(other.0))
     }
 
-    /// Its size in either direction.
+    /// The absolute value of the offset.
     #[must_use]
     pub const fn size(self) -> Nanos {
         Nanos(self.0.unsigned_abs())
     }
 
-    /// In seconds.
+    /// The offset in seconds.
     #[must_use]
     pub fn seconds(self) -> f64 {
         self.0 as f64 / 1e9
@@ -70,15 +73,16 @@ impl fmt::Display for ClockOffset {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Readings {
     token: u64,
-    /// Empty for a logger of an earlier release, which sends none.
+    /// Empty if the logger runs an older release that does not report its clock.
     offsets: VecDeque<ClockOffset>,
-    /// When the last entry was begun.
+    /// When the newest reading was added. Heartbeats merged into that reading do not update this time.
     at: Nanos,
 }
 
 impl Readings {
-    /// Delays make readings too low, and are common. A reading is too high only if this thread was suspended just after it had read
-    /// its own clock. So the second highest one counts.
+    /// Estimates the logger's clock offset as the second-highest reading. Delivery delays are common and make
+    /// readings too low. A reading is too high only in the rare case that this thread was suspended just
+    /// after reading its own clock.
     fn offset(&self) -> Option<ClockOffset> {
         let mut sorted = [None; READINGS];
         sorted.iter_mut().zip(&self.offsets).for_each(|(slot, offset)| *slot = Some(*offset));
@@ -87,12 +91,13 @@ impl Readings {
     }
 }
 
-/// What a node knows of the loggers' clocks, and the time that follows from it.
+/// Tracks the loggers' clocks to decide whether this node's time is trustworthy and which steps of the system
+/// clock to adopt.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct HostClocks {
     tolerance: Nanos,
     heartbeat_interval: Nanos,
-    /// The loggers whose majority counts.
+    /// The voting loggers, a majority of which must agree on the time.
     voters: Vec<NodeId>,
     /// The loggers on this node's host.
     local: Vec<NodeId>,
@@ -106,7 +111,8 @@ pub struct HostClocks {
 }
 
 impl HostClocks {
-    /// `local` are the loggers on this node's host. A node reads heartbeats up to `read_interval` late.
+    /// Creates a tracker whose clock is not yet confirmed. `local` lists the loggers on this node's host. The
+    /// node may read a heartbeat up to `read_interval` late, so the tolerance is at least twice that.
     #[must_use]
     pub fn new(
         loggers: Vec<NodeId>,
@@ -128,13 +134,14 @@ impl HostClocks {
         }
     }
 
-    /// Sets the loggers of the latest grant. After an accepted loss they are fewer than the configured ones.
+    /// Sets the voting loggers from the latest grant. After an operator has accepted a loss, they can be a
+    /// subset of the configured loggers.
     pub fn set_voters(&mut self, voters: impl Iterator<Item = NodeId>) {
         self.voters.clear();
         self.voters.extend(voters);
     }
 
-    /// Takes the clock in a heartbeat of a logger's process.
+    /// Records the clock reading from a logger's heartbeat. `token` identifies the logger's process.
     pub fn handle_reading(&mut self, now: Nanos, logger: NodeId, token: u64, clock: Option<Nanos>) {
         let readings = self.readings.entry(logger).or_default();
         if readings.token != token || now.since(readings.at).0 > FORGOTTEN_AFTER * self.heartbeat_interval.0 {
@@ -146,7 +153,8 @@ impl HostClocks {
             return;
         };
         match readings.offsets.back_mut() {
-            // Heartbeats that have waited in the socket arrive together, and count as one: the newest.
+            // Heartbeats that queued in the socket arrive in a burst. Merge them into one reading and keep
+            // the newest.
             Some(last) if now.since(readings.at).0 < self.heartbeat_interval.0 / 2 => {
                 *last = offset.max(*last);
             }
@@ -160,7 +168,8 @@ impl HostClocks {
         }
     }
 
-    /// Decides again. `system` is by how much the system's clock is ahead of `now`.
+    /// Re-evaluates the majority's time, any pending clock step, and whether this node's clock is confirmed.
+    /// `system` is how far the system clock is ahead of `now`.
     pub fn update(&mut self, now: Nanos, system: ClockOffset) {
         self.system = system;
         let needed = self.voters.len() / 2 + 1;
@@ -173,7 +182,8 @@ impl HostClocks {
 
         let step = system.minus(self.adopted).size();
         if step > SMALLEST_STEP {
-            // A host cannot confirm its own step.
+            // Loggers on this host share its system clock, so a large step away from a confirmed time also
+            // needs the support of another host.
             let (agreeing, has_other_host) = self.support(now, system);
             let is_harmless = step <= self.tolerance || !self.is_confirmed;
             if agreeing >= needed && (has_other_host || is_harmless) || planted(Fault::AdoptAnyStep) {
@@ -211,26 +221,28 @@ impl HostClocks {
         })
     }
 
-    /// Whether a majority has confirmed the adopted time, and none has agreed on another time since. A monotonic clock stays right
-    /// while too few hosts are heard, or while they disagree.
+    /// Whether a majority has confirmed this node's time, and no majority has agreed on a different time
+    /// since. A correct monotonic clock stays correct, so the confirmation holds while too few hosts are
+    /// reachable or while they disagree.
     #[must_use]
     pub fn is_confirmed(&self) -> bool {
         self.is_confirmed || planted(Fault::LeadWithAnyClock)
     }
 
-    /// Whether enough loggers are heard to confirm a clock.
+    /// Whether enough loggers are reporting their clocks to form a majority.
     #[must_use]
     pub fn hears_majority(&self) -> bool {
         self.hears_majority
     }
 
-    /// What to add to `now` for a time stamp: the steps of the system's clock that a majority has confirmed.
+    /// The offset to add to `now` for timestamps: the sum of the system clock steps that a majority has
+    /// confirmed.
     #[must_use]
     pub fn adopted(&self) -> ClockOffset {
         self.adopted
     }
 
-    /// What to add to `now` for the time on which a majority agrees, if there is one.
+    /// The offset from `now` to the majority's time, or `None` if no majority agrees.
     #[must_use]
     pub fn majority(&self) -> Option<ClockOffset> {
         self.majority
@@ -242,7 +254,7 @@ impl HostClocks {
         self.majority.map(|majority| self.system.minus(majority))
     }
 
-    /// A step of the system's clock that is not adopted; 0 without one.
+    /// The step of the system clock that has not been adopted, or 0 if there is none.
     #[must_use]
     pub fn pending_step(&self) -> ClockOffset {
         Some(self.system.minus(self.adopted)).filter(|step| step.size() > SMALLEST_STEP).unwrap_or_default()

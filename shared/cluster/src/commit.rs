@@ -1,5 +1,11 @@
-//! The commit rule: a frame is committed once a majority of the epoch's loggers has acknowledged it in that
-//! epoch.
+//! The commit rule: a frame is committed once a majority of the epoch's voting loggers has acknowledged it in
+//! that epoch.
+//!
+//! A committed frame survives every failover. Acknowledgements from other epochs or other logger incarnations
+//! do not count, because the frames they refer to may have been replaced or lost.
+//!
+//! The rule needs only the log, which names the voters, and the acknowledgements. Gateways therefore evaluate
+//! it themselves, which saves the network hop of waiting for the leader's commit index.
 
 use crate::electorate::{Electorate, Voter};
 use crate::planted::{Fault, planted};
@@ -7,25 +13,26 @@ use std::collections::BTreeMap;
 use wire::command::{CommitStart, EpochStart};
 use wire::{Ack, Command, Epoch, Frame, Position, Seq};
 
-/// The number of loggers whose acknowledgements are kept before the epoch's first frame is known, which names
-/// the voters.
+/// The maximum number of loggers whose acknowledgements are buffered while the voters are still unknown, that
+/// is, until the epoch's first frame arrives.
 const MAX_EARLY_ACKS: usize = 16;
 
-/// How an epoch began. A node that starts in the middle of an epoch needs this to count its acknowledgements.
+/// An epoch's voters and opening frame. A node that joins mid-epoch needs them to apply the commit rule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EpochInfo {
     /// The epoch.
     pub epoch: Epoch,
     /// The sequence number of its first frame.
     pub seq: Seq,
-    /// The frame that must be acknowledged before frames of the epoch can be committed, if it is known.
+    /// The epoch's opening frame, if known. Nothing commits in the epoch until a majority has acknowledged
+    /// it.
     pub opens_at: Option<Seq>,
     /// The loggers that vote in it.
     pub electorate: Electorate,
 }
 
 impl EpochInfo {
-    /// From the epoch's first frame and its position.
+    /// Extracts the information from the `EpochStart` frame at position `at`.
     #[must_use]
     pub fn from_start(at: Position, start: &EpochStart) -> Self {
         let opens_at = (start.opening == CommitStart::AtStart).then_some(at.seq);
@@ -33,12 +40,12 @@ impl EpochInfo {
     }
 }
 
-/// Tracks the acknowledgements of one epoch, and how far the history is committed.
+/// Computes the commit index from the acknowledgements of one epoch.
 ///
-/// A position is committed in an epoch once a majority of its loggers has acknowledged it *in that epoch*,
-/// and at least the epoch's opening frame is committed with it. So adopted frames of older epochs only count
-/// once a majority holds a frame of the new epoch: before that another sequencer could still replace them,
-/// even if they are on a majority of disks.
+/// A position is committed once a majority of the epoch's loggers has acknowledged both it and the epoch's
+/// opening frame *in that epoch*. Frames adopted from older epochs therefore commit only after a majority
+/// holds a frame of the new epoch. Until then another sequencer could still replace them, even if they are on
+/// a majority of disks (figure 8 of the Raft paper).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CommitTracker {
     epoch: Epoch,
@@ -46,16 +53,17 @@ pub struct CommitTracker {
     electorate: Electorate,
     /// The sequence number of the epoch's first frame, once it is known.
     start: Option<Seq>,
-    /// The frame that must be acknowledged before frames of the epoch can be committed, once it is known.
+    /// The epoch's opening frame, once known. Nothing commits in the epoch until a majority has acknowledged
+    /// it.
     opens_at: Option<Seq>,
     /// The highest acknowledgement of each voter in this epoch. The network can reorder them.
     acked: BTreeMap<Voter, Seq>,
-    /// Never decreases, also not when the epoch changes.
+    /// The commit index. It never decreases, even across epochs.
     committed: Seq,
 }
 
 impl CommitTracker {
-    /// All frames up to `committed` are committed. No epoch is followed yet.
+    /// Creates a tracker with the commit index `committed`. It does not follow an epoch yet.
     #[must_use]
     pub fn new(committed: Seq) -> Self {
         Self { committed, ..Self::default() }
@@ -88,7 +96,8 @@ impl CommitTracker {
         self.advance();
     }
 
-    /// Sets how the followed epoch began, for nodes that did not receive its first frame.
+    /// Supplies the followed epoch's voters and opening frame, for a node that joined after the epoch's first
+    /// frame.
     pub fn handle_epoch_info(&mut self, started: &EpochInfo) {
         if started.epoch == self.epoch && self.start.is_none() {
             self.begin(started.clone());
@@ -102,7 +111,7 @@ impl CommitTracker {
         (self.electorate, self.start, self.opens_at) = (electorate, Some(seq), opens_at);
     }
 
-    /// Only kinds up to this one can start or open an epoch.
+    /// Command kinds above this value cannot start or open an epoch, so the tracker skips decoding them.
     const LAST_EPOCH_KIND: u8 = 0x0F;
 
     /// Handles an acknowledgement. Returns whether more frames are committed now.
@@ -123,8 +132,8 @@ impl CommitTracker {
         self.advance()
     }
 
-    /// Handles the committed position in the heartbeat of an epoch's sequencer, which follows the same commit
-    /// rule. Returns whether more frames are committed now.
+    /// Adopts the commit index from the leader's heartbeat, which is safe because the leader applies the same
+    /// commit rule. Returns whether the commit index advanced.
     pub fn handle_leader_commit(&mut self, epoch: Epoch, committed: Seq) -> bool {
         let advances = epoch == self.epoch && committed > self.committed;
         if advances {
@@ -145,8 +154,8 @@ impl CommitTracker {
         self.epoch
     }
 
-    /// Whether the epoch's opening frame is committed. From then on every later history contains the adopted
-    /// one.
+    /// Whether the epoch's opening frame is committed, which also commits the whole log that the epoch
+    /// adopted.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.opens_at.is_some_and(|opens_at| self.committed >= opens_at)

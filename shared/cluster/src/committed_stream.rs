@@ -1,5 +1,9 @@
-//! A follower of the sequenced stream that only acts on committed frames. It buffers uncommitted ones, and
-//! discards them if an epoch change voids them.
+//! Follows the sequenced log and releases its entries in order, only after they commit.
+//!
+//! Frames usually arrive before their acknowledgements, so the follower buffers them. When the epoch changes,
+//! it keeps only the buffered frames that are provably in the new leader's history, and requests the rest
+//! again. The caller therefore never has to roll back. Every frame is checked against the hash chain, because
+//! a new epoch can reuse the sequence numbers of uncommitted frames.
 
 use crate::StreamUpdate;
 use crate::commit::{CommitTracker, EpochInfo};
@@ -24,9 +28,10 @@ pub struct HistoryMismatch {
     pub frame: Position,
 }
 
-/// Follows the epochs one after the other, each from the last committed frame on, which every later history
-/// contains. An uncommitted frame is held together with an item of the caller, and both are dropped if the
-/// epoch changes and the new history lacks the frame.
+/// Buffers a caller-supplied item for each frame until that frame commits.
+///
+/// On an epoch change, uncommitted frames that the new history may lack are dropped along with their items.
+/// At worst, the stream resumes from the last committed frame, which every later history contains.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CommittedStream<T> {
     tracker: CommitTracker,
@@ -34,13 +39,13 @@ pub struct CommittedStream<T> {
     committed: Position,
     pending: VecDeque<(Position, T)>,
     recent_chains: RecentChains,
-    /// How the epoch began in which this follower started.
+    /// The voters and opening frame of the epoch that this follower joined midway, if it did.
     epoch_info: Option<EpochInfo>,
 }
 
 impl<T> CommittedStream<T> {
-    /// A follower that holds the history up to `committed`. [`holds`](Self::holds) can answer for this many
-    /// positions.
+    /// Creates a follower that has the log up to `committed`. [`holds`](Self::holds) can check the last
+    /// `remembered` positions.
     #[must_use]
     pub fn new(committed: Position, remembered: usize) -> Self {
         let mut recent_chains = RecentChains::new(remembered);
@@ -54,7 +59,7 @@ impl<T> CommittedStream<T> {
         }
     }
 
-    /// Like [`new`](Self::new), but starts in the middle of an epoch that began like this.
+    /// Like [`new`](Self::new), but joins in the middle of the epoch that `epoch_info` describes.
     #[must_use]
     pub fn resume(committed: Position, remembered: usize, epoch_info: Option<EpochInfo>) -> Self {
         Self { epoch_info, ..Self::new(committed, remembered) }
@@ -66,9 +71,11 @@ impl<T> CommittedStream<T> {
         self.tracker.epoch()
     }
 
-    /// Handles the announcement of an epoch that is based on the position `parent`. If it is a later epoch,
-    /// all uncommitted frames are dropped, except those up to `parent` if that position is held: its chain
-    /// value covers all frames before it. Returns the first frame to request of the epoch's session.
+    /// Switches to `epoch`, whose history continues from `parent`. Returns the first frame to request from
+    /// the new leader, or `None` if the epoch is not newer than the followed one.
+    ///
+    /// If `parent` is buffered, its chain hash vouches for the frames up to it, so they are kept. All other
+    /// uncommitted frames are dropped.
     pub fn handle_epoch(&mut self, epoch: Epoch, parent: Position) -> Option<Seq> {
         if epoch <= self.tracker.epoch() {
             return None;
@@ -86,21 +93,22 @@ impl<T> CommittedStream<T> {
         Some(self.last().seq.next())
     }
 
-    /// Handles the next frame of the session, with an item to return once it is committed.
+    /// Appends the leader's next frame, with an item to return once the frame commits.
     ///
     /// # Errors
-    /// The frame does not follow the last one.
+    /// The frame does not follow the previous one.
     pub fn handle_frame(&mut self, frame: &Frame<'_>, item: T) -> Result<(), HistoryMismatch> {
         self.receive(frame, self.last())?;
         self.pending.push_back((frame.position(), item));
         Ok(())
     }
 
-    /// Handles the next frames of the session. Requests of one gateway that follow each other are committed together, and only the last
-    /// of them has an item: it [supersedes](StreamUpdate::is_superseded) the others.
+    /// Appends a batch of the leader's frames. A run of consecutive requests from one gateway is released as
+    /// a unit. Only its last frame gets an item, because that frame's update
+    /// [supersedes](StreamUpdate::is_superseded) the others.
     ///
     /// # Errors
-    /// A frame does not follow the one before. The stream must not be used any more.
+    /// A frame does not follow the previous one. The stream must not be used afterwards.
     #[inline]
     pub fn handle_frames<'f>(
         &mut self,
@@ -129,8 +137,8 @@ impl<T> CommittedStream<T> {
         Ok(())
     }
 
-    /// Adds a frame of an adopted log, which the caller has checked to follow the last one. It will be
-    /// committed in the epoch that adopts it.
+    /// Appends a frame of a log that a candidate has adopted; it will commit in the new epoch. The caller
+    /// must have checked that it follows the previous frame.
     pub fn adopt(&mut self, position: Position, item: T) {
         assert!(position.seq == self.last().seq.next(), "{position} is adopted after {}", self.last());
         self.pending.push_back((position, item));
@@ -142,9 +150,9 @@ impl<T> CommittedStream<T> {
         self.tracker.handle_ack(ack)
     }
 
-    /// Handles the committed position in the heartbeat of an epoch's sequencer. Returns whether more frames
-    /// are committed now. A follower that is far behind needs this: acknowledgements alone would commit
-    /// nothing before it reaches the epoch's first frame.
+    /// Adopts the commit index from the leader's heartbeat, and returns whether it advanced. A lagging
+    /// follower depends on this: it cannot count acknowledgements until it reaches the epoch's first frame,
+    /// which names the voters.
     pub fn handle_leader_commit(&mut self, epoch: Epoch, committed: Position) -> bool {
         self.tracker.handle_leader_commit(epoch, committed.seq)
     }
@@ -175,7 +183,7 @@ impl<T> CommittedStream<T> {
     /// The number of buffered uncommitted frames.
     #[must_use]
     pub fn uncommitted(&self) -> usize {
-        // No more than fit into the memory.
+        // The cast is lossless, because the count is bounded by what fits in memory.
         self.last().seq.0.saturating_sub(self.committed.seq.0) as usize
     }
 
@@ -185,19 +193,19 @@ impl<T> CommittedStream<T> {
         &self.tracker
     }
 
-    /// Whether the followed history contains this position: `None` if it is ahead, or older than the
-    /// remembered positions.
+    /// Whether the followed history contains `position`. Returns `None` if that sequence number has not been
+    /// received yet, or has been evicted from the window of recent positions.
     #[must_use]
     pub fn holds(&self, position: Position) -> Option<bool> {
         self.recent_chains.chain_at(position.seq).map(|chain| chain == position.chain)
     }
 }
 
-/// The chain values of the latest positions.
+/// A sliding window of the chain hashes of the most recent frames.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct RecentChains {
     chains: VecDeque<Chain>,
-    /// The sequence number of the newest one.
+    /// The sequence number of the newest entry in `chains`.
     last: Seq,
     limit: usize,
 }

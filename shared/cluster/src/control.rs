@@ -16,19 +16,19 @@ const HEADER_LEN: usize = 4 + 2;
 /// Why a control message cannot be encoded or decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ControlError {
-    /// Too short for its checksum.
+    /// The message is shorter than its header.
     #[error("a control message of {0} bytes is too short")]
     Truncated(usize),
     /// The checksum does not match.
     #[error("a control message's checksum does not match its bytes")]
     Corrupt,
-    /// It has another version.
+    /// The message uses a different encoding version.
     #[error(
         "version {0} of the messages between nodes is used there, and version {VERSION} by this build: the two cannot work \
          together, run the same release"
     )]
     Version(u16),
-    /// It exceeds the size limit, or has another type.
+    /// The message exceeds the size limit, or does not decode as the expected type.
     #[error("a control message is malformed")]
     Shape,
 }
@@ -42,7 +42,7 @@ pub fn encode<T: Serialize>(message: &T) -> Result<Vec<u8>, ControlError> {
     encode_within::<MAX_CONTROL_LEN, T>(message)
 }
 
-/// Decodes a message of a datagram.
+/// Decodes a message from a datagram.
 pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ControlError> {
     decode_within::<MAX_CONTROL_LEN, T>(bytes)
 }
@@ -95,7 +95,7 @@ mod tests {
 
     /// The checksum of the encodings of all messages of the first release.
     const RELEASED: u32 = 4_026_518_082;
-    /// Later releases added variants to these types, from this one on.
+    /// The enums that have grown since the first release, each with the index of its first added variant.
     const ADDED_VARIANTS: [(&str, u32); 4] =
         [("Message", 20), ("NodeOperation", 3), ("InstructionRefusal", 13), ("OperatorPermission", 5)];
     /// The checksum of the encodings of all messages.
@@ -206,7 +206,7 @@ mod tests {
         assert_eq!(encode(&said).unwrap(), bytes);
         assert_eq!(decode::<Envelope>(&bytes), Ok(said));
 
-        /// The messages of a release that knows only one of them.
+        /// Stands in for an older release that knows only the first message variant.
         #[derive(Debug, PartialEq, serde::Deserialize)]
         enum Known {
             Present(NodeHeartbeat),

@@ -1,4 +1,4 @@
-//! The records of the control log, and the state after them.
+//! The records of the control log (the supervisors' Raft log), and the state machine that applies them.
 
 use crate::candidacy::{Grant, Quorum};
 use crate::divergence::{Dispute, Disputes, FencedEngine};
@@ -14,34 +14,34 @@ use std::fmt;
 use wire::command::{AdoptedHistory, CommitStart};
 use wire::{Epoch, Incarnation, NodeId, Term};
 
-/// A decision of the supervisors. Each is a compare-and-set: it contains the state that it assumes, and has
-/// no effect if the state is another one. So it can be proposed twice or too late.
+/// A decision of the supervisors. Each record is a compare-and-set: it names the state that it expects and
+/// has no effect in any other state. Duplicate and stale proposals are therefore harmless.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ControlRecord {
     /// Grants an epoch to a sequencer process.
     Grant {
-        /// The highest granted epoch that the decision assumes.
+        /// The expected highest granted epoch. The record has no effect if the actual one differs.
         after: Epoch,
         /// The epoch.
         epoch: Epoch,
-        /// The sequencer that leads in it.
+        /// The sequencer that will lead the epoch.
         sequencer: NodeId,
-        /// Identifies its process.
+        /// Identifies the sequencer's process.
         nonce: u64,
-        /// Only for a cold start, otherwise empty: all these loggers must respond, and they are the voters
-        /// from then on. If earlier voters were in effect, an operator must have allowed it.
+        /// Empty except on a cold start, where all of these loggers must promise and become the new voters.
+        /// Replacing an existing voter set this way requires an operator's `Recover`.
         cold_start_voters: Vec<Voter>,
-        /// The reason.
+        /// Why a new epoch is needed.
         why: ChangeReason,
     },
     /// Records that a majority of the epoch's loggers holds its `EpochStart`.
     Started {
         /// The epoch.
         epoch: Epoch,
-        /// The process that leads in it.
+        /// Identifies the sequencer process that leads the epoch.
         nonce: u64,
     },
-    /// Issues an incarnation to a process of a gateway, or of a logger with an empty log.
+    /// Issues a new incarnation to a gateway process, or to a logger whose log is empty or cannot be trusted.
     IssueIncarnation {
         /// The node.
         node: NodeId,
@@ -52,30 +52,32 @@ pub enum ControlRecord {
         /// Whether the node is a logger.
         logger: bool,
     },
-    /// Makes a logger that has caught up a voter, from the next epoch on.
+    /// Promotes a caught-up learner to a voting logger, effective from the next epoch.
     Promote {
         /// The logger and its incarnation.
         voter: Voter,
         /// The epoch in which it caught up.
         epoch: Epoch,
     },
-    /// The hot engine.
+    /// Appoints a new hot engine, or records that the successor has taken over.
     HotEngine {
-        /// The highest term that the decision assumes.
+        /// The expected current term. The record has no effect if the actual one differs, unless it records a
+        /// takeover.
         after: Term,
         /// The engine with its new term, or with the term in which it took over.
         hot: HotEngine,
-        /// The reason.
+        /// Why the hot engine changes.
         why: ChangeReason,
     },
-    /// An operator accepts a loss: the next epoch uses these loggers, whatever their logs lack.
+    /// Records that an operator accepts data loss: the next epoch may start from these loggers even if they
+    /// lack committed frames.
     Recover {
-        /// The highest granted epoch that the decision assumes.
+        /// The expected highest granted epoch. The record has no effect if the actual one differs.
         after: Epoch,
-        /// The loggers with the ends of their logs.
+        /// The surviving loggers, each with its last log position.
         loggers: Vec<SurvivingLogger>,
     },
-    /// Names the engines behind the hot one.
+    /// Appoints the hot engine's successor and the snapshot writer.
     Standbys {
         /// The term of the hot engine.
         term: Term,
@@ -86,7 +88,7 @@ pub enum ControlRecord {
         /// The engine that writes snapshots.
         snapshot_writer: Option<NodeId>,
     },
-    /// Engines skip the command at this position, for ever.
+    /// Makes all engines permanently skip the command at the given position.
     Quarantine(Quarantine),
     /// Accepts an operator's instruction.
     Instruction(AcceptedInstruction),
@@ -104,11 +106,11 @@ pub enum ControlRecord {
         /// The engine processes that were wrong. Empty if the disputing processes have ended.
         wrong: Vec<FencedEngine>,
     },
-    /// Takes the vote of a logger that an operator has removed, from the next epoch on.
+    /// Revokes the vote of a logger that an operator has removed, effective from the next epoch.
     Demote {
         /// The logger and its incarnation.
         voter: Voter,
-        /// The epoch in which the others have caught up.
+        /// The epoch in which the remaining voters caught up.
         epoch: Epoch,
     },
 }
@@ -116,23 +118,24 @@ pub enum ControlRecord {
 /// Why the leader or hot engine changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ChangeReason {
-    /// There was none before.
+    /// This is the cluster's first leader or hot engine.
     First,
-    /// No heartbeat of the previous one arrived within the failover timeout.
+    /// The previous leader or hot engine sent no heartbeat within the failover timeout.
     Silent,
-    /// The previous one was restarted.
+    /// The previous leader or hot engine was restarted.
     Restarted,
-    /// The previous one makes no progress.
+    /// The previous leader or hot engine stopped making progress.
     Stalled,
     /// The voting loggers change.
     Membership,
     /// An operator decided to continue with the remaining loggers.
     ColdStart,
-    /// The successor took over after the previous one failed.
+    /// The hot engine failed, and its successor took over on its own.
     TookOver,
-    /// The previous one had a wrong state.
+    /// The hot engine's state diverged from a replay of the log.
     Diverged,
-    /// An operator requested another one, or the previous one did: it stops, stands still, or has a wrong clock.
+    /// An operator requested the change, or the node asked to be replaced because it is shutting down, keeps
+    /// stalling, or has a wrong clock.
     Requested,
 }
 
@@ -152,7 +155,7 @@ impl fmt::Display for ChangeReason {
     }
 }
 
-/// The replicated log of the supervisors, as one of them uses it.
+/// One supervisor's interface to the replicated control log.
 pub trait ControlLog {
     /// Proposes a record. It can get lost or be committed late.
     fn propose(&mut self, record: ControlRecord);
@@ -160,16 +163,16 @@ pub trait ControlLog {
     fn poll_applied(&mut self) -> Option<ControlRecord>;
     /// Whether this supervisor is the leader and may propose.
     fn may_propose(&self) -> bool;
-    /// Whether there is a leader that this supervisor knows.
+    /// Whether this supervisor knows of a current Raft leader.
     fn knows_leader(&self) -> bool;
-    /// Says what this supervisor hears. A leader that hears a minority hands the lead to a supervisor that hears a majority, if there is
-    /// one.
+    /// Reports whether this supervisor receives heartbeats from a majority of the loggers. A Raft leader that
+    /// does not will transfer leadership to a supervisor that does, if there is one.
     fn set_hearing(&mut self, hearing: Hearing);
     /// The supervisors that vote in this log.
     fn voters(&self) -> Vec<NodeId>;
 }
 
-/// The state after a sequence of records. The same sequence always gives the same state.
+/// The deterministic state machine that applies the control log's records.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ControlState {
     grant: Option<Grant>,
@@ -177,20 +180,22 @@ pub struct ControlState {
     current_voters: Electorate,
     /// The loggers of the next epoch.
     next_voters: Electorate,
-    /// The voter that the next epoch lacks. It votes again if that epoch does not start, since a logger that it needs may have failed.
+    /// The voter being removed in the next epoch. It is reinstated if that epoch fails to start, because a
+    /// logger that the smaller voter set depends on may have failed.
     demoted: Option<Voter>,
-    /// The loggers with which an operator continues after a loss, until one of their epochs has started.
+    /// The surviving loggers that an operator has approved for recovery. Kept until an epoch starts with them
+    /// or an ordinary epoch is granted.
     recovery: Option<Electorate>,
     incarnations: BTreeMap<NodeId, IssuedIncarnation>,
     hot: Option<HotEngine>,
-    /// The quarantined commands, in the order of their quarantine.
+    /// The quarantined commands, in the order in which they were quarantined.
     quarantined: Vec<Quarantine>,
     disputes: Disputes,
     operators: OperatorState,
 }
 
 impl ControlState {
-    /// Applies the next record. Returns false if it had no effect, since it assumes another state.
+    /// Applies the next record. Returns false if the record's precondition failed, so that it had no effect.
     pub fn apply(&mut self, record: &ControlRecord) -> bool {
         match record {
             ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why: _ } => {
@@ -271,7 +276,8 @@ impl ControlState {
         if last.is_some_and(|issued| issued.token == token) {
             return false;
         }
-        // A new control log has not issued the incarnations that vote already.
+        // A freshly created control log can have voters whose incarnations it did not issue. Stay above those
+        // too.
         let voting = self.next_voters.incarnation_of(node).unwrap_or_default();
         let highest = last.map_or(Incarnation(0), |issued| issued.incarnation).max(above).max(voting);
         let incarnation = Incarnation(highest.0 + 1);
@@ -296,7 +302,7 @@ impl ControlState {
         valid
     }
 
-    /// Only one voter leaves in an epoch, and never the last one.
+    /// Removes a voter from the next epoch. At most one voter is removed per epoch, and never the last one.
     fn demote(&mut self, voter: Voter, epoch: Epoch) -> bool {
         let valid = self.grant.as_ref().is_some_and(|grant| grant.epoch == epoch && grant.started)
             && self.next_voters == self.current_voters
@@ -309,8 +315,8 @@ impl ControlState {
         valid
     }
 
-    /// The permission stays valid until an epoch has started: an epoch that did not start has committed
-    /// nothing.
+    /// Records an operator's permission to recover from `loggers`. It stays valid until an epoch has started,
+    /// so a failed attempt can be retried: an epoch that never started has committed nothing.
     fn accept_loss(&mut self, after: Epoch, loggers: &[SurvivingLogger]) -> bool {
         let voters = loggers.iter().map(|survivor| survivor.voter);
         let current = !loggers.is_empty() && voters.clone().all(|voter| self.is_current(voter));
@@ -323,8 +329,8 @@ impl ControlState {
         valid
     }
 
-    /// A decision of the supervisors must assume the current term. A takeover by the successor has happened
-    /// already, so it only needs a higher rank.
+    /// Changes the hot engine. An appointment by the supervisors is a compare-and-set on the current term. A
+    /// takeover by the successor has already happened, so it only needs to outrank the recorded engine.
     fn set_hot_engine(&mut self, after: Term, hot: HotEngine, why: ChangeReason) -> bool {
         let present = self.hot.map_or(Term(0), |hot| hot.term);
         let valid = match why {
@@ -359,7 +365,7 @@ impl ControlState {
         valid
     }
 
-    /// Only one dispute can be open, and not about a fenced process.
+    /// Opens a dispute, unless one is already open or either of its processes is fenced.
     fn open_dispute(&mut self, number: u64, dispute: Dispute) -> bool {
         let Disputes { number: last, open, .. } = self.disputes;
         let fenced = dispute.between.iter().any(|process| self.is_fenced(process.engine, process.token));
@@ -416,7 +422,7 @@ impl ControlState {
         &self.next_voters
     }
 
-    /// The loggers with which an operator continues after a loss.
+    /// The surviving loggers that an operator has approved for recovery, while that recovery is pending.
     #[must_use]
     pub fn recovery(&self) -> Option<&Electorate> {
         self.recovery.as_ref()

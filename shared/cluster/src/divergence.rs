@@ -1,6 +1,8 @@
-//! Divergence of engines. With different limits they would diverge, so they compare those at the start. Two
-//! engines that executed the same commands and have different states are in dispute: a replay of the log
-//! finds the wrong one, and its process is fenced.
+//! Types for detecting and resolving divergence between engines.
+//!
+//! Engines with different limits would diverge, so they compare their limits at startup. If two engines
+//! execute the same commands and still reach different states, they are in *dispute*. A replay of the log
+//! shows which one is wrong, and that process is fenced.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -20,7 +22,8 @@ pub struct DisputedDigest {
 /// Two engines that executed the same commands and have different states. At least one of them is wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Dispute {
-    /// A committed position at which they differ. It need not be the first one: only a replay can find that.
+    /// A committed position at which the engines differ. They may have diverged earlier; only a replay can
+    /// tell.
     pub at: Position,
     /// The digests of both engines, the one with the lower id first.
     pub between: [DisputedDigest; 2],
@@ -34,14 +37,14 @@ impl Dispute {
         one.engine < other.engine && one.digest != other.digest
     }
 
-    /// The digest of this process, if the dispute is about it.
+    /// The digest that the given engine process reported, if it is a party to the dispute.
     #[must_use]
     pub fn digest_of(&self, engine: NodeId, token: u64) -> Option<DisputedDigest> {
         self.between.into_iter().find(|said| (said.engine, said.token) == (engine, token))
     }
 }
 
-/// The result of an engine's replay of the log, which it executes beside its own state.
+/// The result of replaying the log to settle a dispute. The engine replays into a second copy of its state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReplayFinding {
     /// The number of the dispute.
@@ -60,11 +63,11 @@ pub struct ReplayFinding {
 /// Where an engine's state differs from a replay of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum DivergencePoint {
-    /// They are equal up to the position of the dispute.
+    /// The engine matches the replay up to the disputed position.
     Nowhere,
-    /// This is the first position at which they differ.
+    /// The engine first differs from the replay at this position.
     From(Position),
-    /// They differ at this position, and the engine no longer knows its earlier digests.
+    /// The engine diverged at or before this position. Its earlier digests are no longer available.
     Before(Position),
 }
 
@@ -103,7 +106,7 @@ pub struct Disputes {
 }
 
 impl Disputes {
-    /// Orders these states by time: a later one has a greater rank.
+    /// A sort key that increases each time a dispute is opened or settled.
     #[must_use]
     pub fn rank(&self) -> (u64, bool) {
         (self.number, self.open.is_none())
@@ -116,8 +119,8 @@ impl Disputes {
     }
 }
 
-/// The limits of an engine, by their names in the section `[engine]` of the configuration. Engines of
-/// different releases can have different ones.
+/// An engine's limits, keyed by their names in the `[engine]` configuration section. The set of keys can
+/// differ between releases.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct EngineLimits {
     /// Identifies the engine's process.

@@ -28,7 +28,7 @@ pub struct Electorate {
 }
 
 impl Electorate {
-    /// An electorate of these voters. Of two incarnations of one logger it has the later one.
+    /// Creates an electorate. If a logger is listed twice, its later incarnation wins.
     #[must_use]
     pub fn new(voters: impl IntoIterator<Item = Voter>) -> Self {
         let mut electorate = Self::default();
@@ -59,7 +59,7 @@ impl Electorate {
         assert!(self.voters.len() <= MAX_LOGGERS, "an electorate has at most {MAX_LOGGERS} loggers");
     }
 
-    /// The voters in the form of an epoch's first frame: an array and the number of its used elements.
+    /// The voters as `EpochStart` stores them: a fixed-size array and the number of slots in use.
     #[must_use]
     pub fn to_members(&self) -> ([LoggerMember; MAX_LOGGERS], u16) {
         let mut seats = [LoggerMember::default(); MAX_LOGGERS];

@@ -1,8 +1,9 @@
-//! An incarnation of a gateway, and its number in the MoldUDP64 session to the sequencer.
+//! Identifies a gateway incarnation, and encodes it in the name of its MoldUDP64 session with the sequencer.
 
 use wire::{Incarnation, NodeId};
 
-/// One incarnation of a gateway. The sequencer stamps its commands in the order of their numbers.
+/// One incarnation of a gateway. Each incarnation numbers its own commands, and the sequencer preserves that
+/// order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct GatewayInstance {
     /// The gateway.
@@ -11,23 +12,25 @@ pub struct GatewayInstance {
     pub incarnation: Incarnation,
 }
 
-/// All incarnations are below this: they have four of the six base-36 digits in a session's name.
+/// The exclusive upper bound on incarnations, which take four of the six base-36 digits in a MoldUDP64
+/// session name.
 pub const INCARNATION_LIMIT: u32 = 36 * 36 * 36 * 36;
-/// All node ids are below this: they have the other two digits.
+/// The exclusive upper bound on node ids, which take two of the six base-36 digits in a MoldUDP64 session
+/// name.
 pub const NODE_LIMIT: u16 = 36 * 36;
 
 const _: () = assert!(NODE_LIMIT as u64 * INCARNATION_LIMIT as u64 == 36u64.pow(6));
 
 impl GatewayInstance {
-    /// Its number in session names: two base-36 digits of the node, then four of the incarnation. `None` if
-    /// one of them is out of range.
+    /// Encodes the instance for a MoldUDP64 session name: two base-36 digits for the node, then four for the
+    /// incarnation. Returns `None` if either is out of range.
     #[must_use]
     pub fn session_number(self) -> Option<u32> {
         let fits = self.gateway.0 < NODE_LIMIT && self.incarnation.0 < INCARNATION_LIMIT;
         fits.then(|| u32::from(self.gateway.0) * INCARNATION_LIMIT + self.incarnation.0)
     }
 
-    /// The gateway incarnation with this number.
+    /// Decodes the result of `session_number`. Returns `None` if the node id is out of range.
     #[must_use]
     pub fn from_session_number(number: u32) -> Option<Self> {
         let gateway = u16::try_from(number / INCARNATION_LIMIT).ok().filter(|node| *node < NODE_LIMIT)?;

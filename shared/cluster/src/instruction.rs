@@ -1,4 +1,5 @@
-//! Operators' instructions to a running cluster. Each is signed, expires, and is followed at most once.
+//! Operators' instructions to a running cluster. Each is signed, has an expiry time, and is executed at most
+//! once.
 
 use crate::control::{self, ControlError};
 use crate::permissions::OperatorPermission;
@@ -15,8 +16,11 @@ use wire::{
 /// The maximum validity of an instruction. It leaves enough time for the signature of a second operator.
 pub const MAX_VALIDITY: Nanos = Nanos(24 * 3_600 * Nanos::SECOND.0);
 
-/// Tells clusters of the same name apart, by the nonce of the first grant in their control logs. A restore begins a new control log, which
-/// has forgotten the ids of instructions, so earlier ones must not be valid for it either.
+/// Derives an id that distinguishes clusters with the same name, using the nonce of the control log's first
+/// grant.
+///
+/// A restore starts a new control log, which loses the ids used to deduplicate instructions. It also changes
+/// this id, so instructions signed before the restore cannot be replayed.
 #[must_use]
 pub const fn instance_id(cluster: u64, first_nonce: u64) -> u64 {
     cluster ^ first_nonce
@@ -25,14 +29,14 @@ pub const fn instance_id(cluster: u64, first_nonce: u64) -> u64 {
 /// An operator's instruction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Instruction {
-    /// The cluster: the [instance](instance_id) that its supervisors report, or [`wire::cluster_id`], which is valid for every cluster of
-    /// that name.
+    /// The target cluster: either the [instance](instance_id) id that its supervisors report, or
+    /// [`wire::cluster_id`], which matches every cluster of that name.
     pub cluster: u64,
-    /// A random id. Repetitions with the same id are followed once.
+    /// A random idempotency key. An instruction that is resent with the same id is executed only once.
     pub id: u64,
     /// The time at which the instruction expires.
     pub until: Nanos,
-    /// The operator who gives it.
+    /// The operator who issues the instruction.
     pub by: OperatorName,
     /// The operator's reason.
     pub why: ReasonText,
@@ -43,7 +47,7 @@ pub struct Instruction {
 /// What an operator can request.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum OperatorRequest {
-    /// Write a command to the log that only operators can give.
+    /// Append an operator-only command to the log.
     Command(AdminCommand),
     /// Promote, drain, remove or return a node.
     Node(NodeOperation),
@@ -58,7 +62,7 @@ pub enum OperatorRequest {
 pub struct AdminCommand {
     /// The [`wire::CommandKind`].
     pub kind: u8,
-    /// The encoded body, and its attachments as a frame ends with them.
+    /// The encoded body, followed by any attachments in the same layout as in a frame.
     pub body: Vec<u8>,
 }
 
@@ -77,13 +81,13 @@ impl AdminCommand {
         Command::read(self.kind, self.parts().0)
     }
 
-    /// Encodes a command of rules 6 or later.
+    /// Encodes a command that was introduced in rules version 6 or later.
     #[must_use]
     pub fn of_extra<B: wire::ExtraCommandBody>(body: &B) -> Self {
         Self { kind: B::KIND as u8, body: body.as_bytes().to_vec() }
     }
 
-    /// Decodes the command, also if it is of rules 6 or later.
+    /// Decodes the command, including kinds introduced in rules version 6 or later.
     ///
     /// # Errors
     /// As [`AdminCommand::command`].
@@ -91,7 +95,7 @@ impl AdminCommand {
         AnyCommand::read(self.kind, self.parts().0)
     }
 
-    /// Adds attachments to a command without any.
+    /// Appends attachments. The command must not have any yet.
     #[must_use]
     pub fn with(mut self, attachments: Attachments<'_>) -> Self {
         if !attachments.is_empty() {
@@ -101,7 +105,7 @@ impl AdminCommand {
         self
     }
 
-    /// Adds a value to what is attached.
+    /// Returns a copy of the command with `value` added to its attachments.
     #[must_use]
     pub fn with_value(&self, value: &impl wire::attachment::Attachment) -> Self {
         let (body, attachments) = self.parts();
@@ -111,28 +115,32 @@ impl AdminCommand {
         Self { kind: self.kind, body: body.to_vec() }.with(all.get())
     }
 
-    /// The command with its second operator. Supervisors do not know the active rules, and those before 6 have no attachments, so a
-    /// command without any stays as it is. From rules 7 on, consoles and web nodes attach a receipt to each.
+    /// Returns the command with the second operator's approval attached.
+    ///
+    /// A command without attachments is returned unchanged, because rules versions before 6 do not support
+    /// them and supervisors do not know which version is active. Since rules version 7, consoles and web
+    /// nodes attach a receipt to every command.
     #[must_use]
     pub fn approved(&self, approval: &wire::operators::Approval) -> Self {
         if self.parts().1.is_empty() { self.clone() } else { self.with_value(approval) }
     }
 
-    /// The instruction that it proposes, if it is a proposal.
+    /// The instruction that awaits approval, if this is a `Propose` command.
     #[must_use]
     pub fn proposed(&self) -> Option<SignedInstruction> {
         let bytes = self.parts().1.get(AttachmentKind::Instruction);
         control::decode(bytes.filter(|_| self.kind == wire::ExtraCommandKind::Propose as u8)?).ok()
     }
 
-    /// The body and the attachments. Bodies have fixed lengths, so what follows one is attached.
+    /// Splits the bytes into body and attachments. Bodies have fixed lengths, so any further bytes are
+    /// attachments.
     #[must_use]
     pub fn parts(&self) -> (&[u8], Attachments<'_>) {
         let is_plain = AnyCommand::read(self.kind, &self.body).is_ok();
         Attachments::split(&self.body).filter(|_| !is_plain).unwrap_or((&self.body, Attachments::NONE))
     }
 
-    /// The operators that it names: in its body, and in its receipt.
+    /// The operators named in the command's body and in its attached receipt.
     pub fn operators(&self) -> impl Iterator<Item = OperatorName> {
         let in_body = self.any_command().ok().and_then(|command| command.act());
         let in_receipt = self.parts().1.value().map(|Receipt { act, .. }| act);
@@ -140,7 +148,7 @@ impl AdminCommand {
     }
 }
 
-/// A change of the work of a node.
+/// An operator's change to a node's duties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum NodeOperation {
     /// Make this sequencer the leader, or this engine the hot one, as soon as it is ready.
@@ -149,7 +157,7 @@ pub enum NodeOperation {
     Drain(NodeId),
     /// Let a drained node work again, or a removed one vote again.
     Return(NodeId),
-    /// Take the vote of this logger or supervisor.
+    /// Revoke the vote of this logger or supervisor.
     Remove(NodeId),
 }
 
@@ -163,19 +171,20 @@ impl NodeOperation {
     }
 }
 
-/// How an instruction competes with others for the supervisors.
+/// An instruction's priority when several are waiting for the supervisors.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
-    /// It stops something, or keeps the cluster running. No other work may hold it up.
+    /// An instruction that stops some activity or keeps the cluster running. Other work must not delay it.
     Urgent,
-    /// Daily work.
+    /// A routine operation.
     Normal,
-    /// Programs send such instructions by the thousand.
+    /// An instruction of a kind that programs submit in large volumes.
     Bulk,
 }
 
 impl OperatorRequest {
-    /// How it competes with others.
+    /// The request's priority. Everything except log commands is urgent, and a proposal inherits the priority
+    /// of the instruction that it wraps.
     #[must_use]
     pub fn priority(&self, schema: &dyn crate::Schema) -> Priority {
         let Self::Command(command) = self else { return Priority::Urgent };
@@ -222,13 +231,15 @@ impl SignedInstruction {
     /// Decodes the instruction.
     ///
     /// # Errors
-    /// It is damaged, or of another release.
+    /// The bytes are corrupt, or were encoded by an incompatible release.
     pub fn instruction(&self) -> Result<Instruction, ControlError> {
         control::decode(&self.bytes)
     }
 
-    /// The instruction that writes this one into the log, where it waits for a second operator. It needs no signature but the one inside.
-    /// `None` unless this is a command that can carry an approval: see [`AdminCommand::approved`].
+    /// Wraps this instruction in a `Propose` command, which stores it in the log until a second operator
+    /// approves it. The wrapper needs no signature besides the wrapped one.
+    ///
+    /// Returns `None` unless this is a command that can carry an approval: see [`AdminCommand::approved`].
     #[must_use]
     pub fn proposal(&self) -> Option<Instruction> {
         let Instruction { cluster, id, until, by, why, request: OperatorRequest::Command(command) } =
@@ -246,19 +257,19 @@ impl SignedInstruction {
     }
 }
 
-/// Why an instruction is refused.
+/// Why the supervisors reject an instruction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum InstructionRefusal {
-    /// It cannot be decoded.
+    /// The instruction cannot be decoded.
     #[error("the supervisors cannot decode it: is this console of the same release?")]
     Unreadable,
-    /// It is for another cluster.
+    /// The instruction is addressed to another cluster.
     #[error("it is for another cluster, or was signed before this one was restored")]
     OtherCluster,
-    /// It has expired, or its validity is too long.
+    /// The instruction has expired, or its expiry is too far in the future.
     #[error("it has expired, or is valid for more than a day: is the clock of this host right?")]
     Expired,
-    /// The operator who gives it has not signed it.
+    /// The issuing operator has not signed the instruction.
     #[error(
         "it is not signed, and this cluster has operators: name yours with --by, and your key with --key"
     )]
@@ -269,7 +280,7 @@ pub enum InstructionRefusal {
     /// The signature does not match the operator's key.
     #[error("the signature is not that of \"{0}\": is it the key that belongs to the configured one?")]
     InvalidSignature(OperatorName),
-    /// An operator who signed it lacks the permission.
+    /// One of the signers lacks a required permission.
     #[error("\"{by}\" may not do that: it needs an operator whose `may` contains \"{permission}\"")]
     NotAllowed {
         /// The operator.
@@ -277,7 +288,7 @@ pub enum InstructionRefusal {
         /// The permission needed.
         permission: OperatorPermission,
     },
-    /// It needs the signature of a second operator.
+    /// The instruction needs a second operator's signature.
     #[error(
         "instructions of \"{0}\" need a second operator here, with a key of their own: write it with --hand-over, and let another one `lockstep approve` it"
     )]
@@ -285,7 +296,7 @@ pub enum InstructionRefusal {
     /// Operators cannot give this kind of command.
     #[error("operators cannot give commands of kind {0:#04x}")]
     NotAnOperatorCommand(u8),
-    /// The command names another operator than the instruction.
+    /// The operator named in the command differs from the one who issued the instruction.
     #[error("the command itself names another operator")]
     OperatorMismatch,
     /// No node with this id can be promoted or drained.
@@ -296,7 +307,7 @@ pub enum InstructionRefusal {
     /// A gateway cannot be promoted.
     #[error("node {0} is a gateway: all gateways work at the same time")]
     GatewayNotPromotable(NodeId),
-    /// Too many commands of operators are not committed yet.
+    /// Too many operator commands are waiting to commit.
     #[error(
         "too many commands of operators are waiting for the sequencer: does one lead (`lockstep status`)?"
     )]
@@ -311,7 +322,8 @@ pub enum InstructionRefusal {
         "without node {0}, no majority of the voting loggers runs and holds every committed frame: start the others, and wait until `lockstep status --until settled` succeeds"
     )]
     VoteNeeded(NodeId),
-    /// The command would never fit the datagram for the sequencer.
+    /// The command is too long, even on its own, for the datagram that carries operator commands to the
+    /// sequencer.
     #[error("the command is too long: give its parts one after the other")]
     TooLong,
 }

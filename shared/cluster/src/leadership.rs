@@ -10,12 +10,12 @@ use wire::{Epoch, Nanos, NodeId, Term};
 /// The maximum number of reported changes: they must fit in a status, which is one datagram.
 pub const MAX_REPORTED_CHANGES: usize = 12;
 
-/// The leadership that a node got.
+/// A leading role that was assigned to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Leadership {
-    /// The lead of an epoch, for a sequencer.
+    /// A sequencer became the leader of this epoch.
     Epoch(Epoch),
-    /// The role of the hot engine in a term.
+    /// An engine became the hot engine in this term.
     Term(Term),
 }
 
@@ -31,12 +31,12 @@ impl fmt::Display for Leadership {
 /// One change of leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct LeadershipChange {
-    /// When this supervisor process learned of the change. For changes before its start this is the time of
-    /// the start.
+    /// When this supervisor learned of the change. Changes that predate its process show the process's start
+    /// time.
     pub at: Nanos,
     /// The new leadership.
     pub leadership: Leadership,
-    /// The node that got it.
+    /// The node that took on the role.
     pub node: NodeId,
     /// The reason.
     pub why: ChangeReason,
@@ -47,7 +47,7 @@ pub struct LeadershipChange {
 pub struct LeadershipHistory(VecDeque<LeadershipChange>);
 
 impl LeadershipHistory {
-    /// Adds the change that an effective record of the control log made, if any.
+    /// Records the leadership change, if any, in a control log record that has taken effect.
     pub fn record(&mut self, now: Nanos, record: &ControlRecord) {
         let (leadership, node, why) = match record {
             ControlRecord::Grant { epoch, sequencer, why, .. } => {
@@ -62,7 +62,7 @@ impl LeadershipHistory {
         self.0.push_back(LeadershipChange { at: now, leadership, node, why });
     }
 
-    /// All kept changes.
+    /// The retained changes, oldest first.
     #[must_use]
     pub fn to_vec(&self) -> Vec<LeadershipChange> {
         self.0.iter().copied().collect()

@@ -1,27 +1,34 @@
-//! The protocol of the cluster: which sequencer and engine lead, which loggers vote, and which frames are
-//! committed.
+//! The cluster's replication protocol: which sequencer and engine lead, which loggers vote, and which frames
+//! (log entries) are committed.
+//!
+//! The protocol is Vertical Paxos. The supervisors, replicated by Raft, grant each *epoch* (ballot) to one
+//! sequencer. That sequencer orders the commands, and the loggers act as acceptors. The supervisors are not
+//! on the path of an order, so losing them stops reconfiguration but not trading. Nodes exchange heartbeats
+//! and decisions in a multicast group called the *control group*.
 //!
 //! | module | content |
 //! |---|---|
-//! | [`supervision`] | the rules of a supervisor: detects failures and proposes decisions |
-//! | [`control_log`] | the records of these decisions, and the state after them |
-//! | [`candidacy`] | how a sequencer begins a granted epoch |
+//! | [`supervision`] | a supervisor's logic: detects failures and proposes decisions |
+//! | [`control_log`] | the records of these decisions, and the state machine that applies them |
+//! | [`candidacy`] | how a sequencer becomes the leader of a granted epoch |
 //! | [`acceptor`] | a logger's promises, and where it must truncate its log |
 //! | [`commit`], [`committed_stream`] | the commit rule, and a follower that only acts on committed frames |
 //! | [`clocks`] | whether a node's clock agrees with those of a majority of the loggers' hosts |
-//! | [`links`] | which datagrams arrive from each other host |
+//! | [`links`] | packet loss and datagram size limits between hosts |
 //! | [`instruction`], [`permissions`] | operators' instructions, and who must sign each |
-//! | [`stream_state`] | the state of the stream that a sequencer needs to continue it |
-//! | [`message`], [`status`], [`control`] | the control group's messages, the status, their encoding |
+//! | [`stream_state`] | the state that a new leader needs to continue the log |
+//! | [`message`], [`status`], [`control`] | control messages, node status, and their encoding |
 //!
 //! # Invariants
 //!
 //! - Nothing here does I/O or reads a clock. All types are plain state with `Clone`, `Eq` and `Hash`, so the
 //!   binaries, the simulator and the model checker run the same code.
-//! - A logger accepts no frames of an epoch below its promise, and each epoch has one leading process.
+//! - A logger accepts no frames from the leader of an epoch below its promise, and each epoch has one leading
+//!   process.
 //! - A frame is committed once a majority of an epoch's loggers has acknowledged it in that epoch, together
 //!   with the frame that opens the epoch.
-//! - A new epoch adopts the best log of a majority of the last voters, so it contains every committed frame.
+//! - A new epoch adopts the most up-to-date log among a majority of the previous voters, so it contains every
+//!   committed frame.
 //! - A logger that may have lost acknowledged frames gets a new incarnation, and only votes again after it
 //!   has caught up.
 //! - Frames are compared by their [position](wire::Position), never by the sequence number alone.
@@ -30,10 +37,11 @@
 //!
 //! # Decisions
 //!
-//! - Everything in the control group is repeated, so it needs no connections, addresses or answers. Only Raft among the supervisors
-//!   uses TCP.
-//! - An epoch with other loggers opens with a frame of its own, so that the commit rule needs only the log and the acknowledgements.
-//! - Engines and journals of events take the leader's word for what is committed; they do not receive the acknowledgements.
+//! - Control messages are resent periodically, so the control group needs no connections, peer addresses or
+//!   acknowledgements. Only Raft among the supervisors uses TCP.
+//! - An epoch that changes the voters opens with a separate `EpochOpen` frame, so that the commit rule needs
+//!   only the log and the acknowledgements.
+//! - Engines and event journals rely on the leader's commit index; they do not receive the acknowledgements.
 
 #![forbid(unsafe_code)]
 

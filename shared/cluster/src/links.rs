@@ -1,6 +1,8 @@
-//! What arrives from each other host: probes of several lengths, their loss, and the longest that passes. No I/O.
+//! Measures packet loss and the largest deliverable datagram from each other host, using probes of several
+//! sizes. This module does no I/O.
 //!
-//! A tunnel that drops long datagrams lets heartbeats through, so all hosts seem well until a burst of orders fills a datagram.
+//! A tunnel that drops large datagrams still passes heartbeats. Without probes, every host would look healthy
+//! until a burst of orders filled a datagram.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -8,19 +10,21 @@ use wire::{Nanos, NodeId};
 
 /// The time between two rounds of probes.
 pub const PROBE_INTERVAL: Nanos = Nanos::from_millis(250);
-/// Lengths that usual tunnels carry. Each round tries one of them, beside the shortest and the longest probe.
+/// The datagram sizes that common tunnels can carry. Each round probes one of them, in addition to the
+/// minimum and maximum sizes.
 const USUAL_LENGTHS: [usize; 4] = [1_422, 1_372, 1_232, 512];
 /// The rounds over which loss is measured.
 const ROUNDS: usize = 40;
-/// The rounds in which the longest probe must arrive once.
+/// A full-size probe is expected to arrive at least once in this many rounds.
 const RECENT_ROUNDS: usize = 8;
-/// In so many rounds since its last arrival something must have arrived, or the cause may be loss.
+/// Full-size datagrams count as blocked only after this many rounds have delivered nothing but smaller
+/// probes. With fewer, the cause could be ordinary packet loss.
 const MIN_HEARD_ROUNDS: usize = 6;
-/// Nothing arrives from a host whose last probe is older than this.
+/// A host counts as silent once its last probe is this old.
 const SILENT_AFTER: Nanos = Nanos(RECENT_ROUNDS as u64 * PROBE_INTERVAL.0);
-/// A probe begins with these bytes. Releases without probes take it for a damaged control message.
+/// The first bytes of a probe. Releases that predate probes discard it as a corrupt control message.
 const MAGIC: [u8; 8] = *b"LSprobe1";
-/// The fields, and their checksum.
+/// The size in bytes of a probe's fields and their checksum, without padding.
 const HEADER_LEN: usize = 32;
 
 /// A datagram of the control group that only tests the network. It is padded with zeros.
@@ -37,7 +41,7 @@ pub struct Probe {
 }
 
 impl Probe {
-    /// Its datagram.
+    /// Encodes the probe as a datagram, padded to the probe's length.
     #[must_use]
     pub fn to_bytes(&self) -> Vec<u8> {
         let (cluster, round) = (self.cluster.to_le_bytes(), self.round.to_le_bytes());
@@ -68,7 +72,8 @@ impl Probe {
     }
 }
 
-/// What arrives from one host. Lengths include the cluster key's seal, as `network.max_datagram` does.
+/// The measured quality of the link from one host. Like `network.max_datagram`, the sizes include the
+/// authentication overhead added when a cluster key is set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
     /// The node that probes for that host.
@@ -77,23 +82,24 @@ pub struct Link {
     pub loss: u8,
     /// The longest datagram that has arrived lately, in bytes.
     pub longest: usize,
-    /// The length of the host's longest datagrams, if shorter ones arrive and these do not.
+    /// The sender's maximum datagram size, if datagrams of that size are being dropped while smaller ones
+    /// arrive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocked: Option<usize>,
 }
 
-/// What has arrived of one round.
+/// Which probes of one round have arrived.
 #[derive(Clone, Copy, Debug, Default)]
 struct Round {
     has_shortest: bool,
     longest: usize,
 }
 
-/// The last rounds of one sender.
+/// The most recent probe rounds received from one sender.
 #[derive(Clone, Debug, Default)]
 struct Arrivals {
     rounds: BTreeMap<u64, Round>,
-    /// The first round of its process that has arrived.
+    /// The first round received from the sender's current process.
     first: u64,
     longest: usize,
     at: Nanos,
@@ -110,7 +116,8 @@ pub struct Links {
 }
 
 impl Links {
-    /// The links of a node whose datagrams have at most this length before `overhead` is added, to the hosts for which `peers` probe.
+    /// Creates the prober for `node`. `peers` are the probing nodes of the other hosts, and `longest` is this
+    /// node's maximum datagram size before `overhead` is added.
     #[must_use]
     pub fn new(
         cluster: u64,
@@ -205,7 +212,8 @@ mod tests {
             Self { sender: links(1), receiver: links(2), now: Nanos::SECOND }
         }
 
-        /// Runs so many rounds over a network that decides by the round and the length on the wire.
+        /// Runs `rounds` probe rounds. `passes` takes the round and the size on the wire, and decides whether
+        /// a probe is delivered.
         fn run(&mut self, rounds: usize, passes: impl Fn(usize, usize) -> bool) -> Option<Link> {
             for round in 0..rounds {
                 self.now = self.now.saturating_add(PROBE_INTERVAL);

@@ -24,7 +24,7 @@ pub struct Envelope {
 /// All messages of the control group. They can get lost or arrive twice, so senders repeat them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Message {
-    /// The heartbeat of every node.
+    /// From every node: its periodic heartbeat.
     Heartbeat(NodeHeartbeat),
     /// From a sequencer that was granted an epoch: a request for the loggers' promises.
     Prepare {
@@ -54,23 +54,23 @@ pub enum Message {
     InstructionAccepted {
         /// The id of the instruction.
         id: u64,
-        /// The number of its command in the stream, if it is a command.
+        /// The operator command number that was assigned, if the instruction carries a command for the log.
         number: Option<u64>,
     },
-    /// From the leading supervisor: an instruction is refused.
+    /// From the leading supervisor: an instruction was rejected.
     InstructionRefused {
         /// The id of the instruction; 0 if it cannot be decoded.
         id: u64,
         /// The reason.
         why: InstructionRefusal,
     },
-    /// From a supervisor: the next commands of operators that may not be committed yet, in order. All earlier
-    /// ones are committed.
+    /// From a supervisor: the next operator commands for the leader to sequence, in order. All earlier ones
+    /// are committed.
     OperatorCommands(Vec<OperatorCommand>),
     /// From a supervisor, once an operator has promoted or drained a node: the drained nodes.
     Drained {
-        /// The number of such changes so far. A supervisor that has just restarted may send an old list; the
-        /// one with the highest number is valid.
+        /// The list's version: the number of node operations so far. A supervisor that has just restarted may
+        /// send a stale list, so the highest version wins.
         moves: u64,
         /// The drained nodes.
         nodes: Vec<NodeId>,
@@ -79,7 +79,7 @@ pub enum Message {
     EngineStopped(StoppedEngine),
     /// From a supervisor: all quarantined commands.
     Quarantined(Vec<Quarantine>),
-    /// From the leading supervisor: a command is not quarantined, though an operator requested it.
+    /// From the leading supervisor: an operator's quarantine request was rejected.
     QuarantineRefused {
         /// The position of the command.
         position: Position,
@@ -96,10 +96,12 @@ pub enum Message {
     // that it does not know; new ones are added at the end.
     /// From an engine, with its heartbeat: its limits.
     EngineLimits(EngineLimits),
-    /// From the leading sequencer, while a gateway waits for an incarnation: the highest one of each gateway in the log. Supervisors
-    /// that began with an empty control log do not know them.
+    /// From the leading sequencer, while a gateway is waiting for an incarnation: each gateway's highest
+    /// incarnation in the log. Supervisors that started with an empty control log need this to avoid
+    /// reissuing one.
     UsedIncarnations(Vec<(NodeId, Incarnation)>),
-    /// From an engine that is not hot: another engine has had the same digest, so the events that this one has published are right.
+    /// From a standby engine: its digest matched another engine's, so the events that it has published up to
+    /// that position can be trusted.
     Confirmed {
         /// Identifies its process.
         token: u64,
@@ -113,7 +115,7 @@ pub enum Message {
 pub struct NodeHeartbeat {
     /// Its role.
     pub role: Role,
-    /// Identifies the process: a restarted node has another token.
+    /// Identifies the process. The token changes when the node restarts.
     pub token: u64,
     /// The incarnation of a logger or gateway; 0 before it has one.
     pub incarnation: Incarnation,
@@ -122,38 +124,41 @@ pub struct NodeHeartbeat {
     /// The end of a logger's log, or the last committed position that another node has applied.
     pub position: Position,
     /// Whether the node can do its work. A logger is ready if it holds the start of its epoch, an engine if
-    /// it has executed all frames that it knows to be committed. A sequencer or hot engine that is not ready asks to be
-    /// replaced.
+    /// it has executed all frames that it knows to be committed. A sequencer or hot engine that is not ready
+    /// asks to be replaced.
     pub ready: bool,
     /// The highest term that an engine knows. See also [`NodeHeartbeat::acknowledged`].
     pub term: Term,
-    /// The running digest of an engine at its position; `None` before the first frame. See also [`NodeHeartbeat::clock`].
+    /// The running digest of an engine at its position; `None` before the first frame. See also
+    /// [`NodeHeartbeat::clock`].
     pub digest: Option<Digest>,
 }
 
 impl NodeHeartbeat {
-    /// The system clock of a logger's host; `None` from an earlier release. It travels in the place of the digest, which a logger does
-    /// not have, since all releases must read the same heartbeat.
+    /// The system clock of a logger's host, or `None` if the logger runs an older release. The heartbeat's
+    /// layout must stay the same across releases, so the clock is carried in `digest`, which loggers do not
+    /// otherwise use.
     #[must_use]
     pub fn clock(&self) -> Option<Nanos> {
         self.digest.filter(|_| self.role == Role::Logger).map(|digest| Nanos(digest.0))
     }
 
-    /// A logger's heartbeat with this clock.
+    /// Stores the host's system clock in a logger's heartbeat.
     #[must_use]
     pub fn with_clock(self, clock: Nanos) -> Self {
         Self { digest: Some(Digest(clock.0)), ..self }
     }
 
-    /// The last frame that a logger has acknowledged in its promised epoch; `None` before the first, and from an earlier release. It
-    /// travels in the place of the term, as one more than its distance from the log's end.
+    /// The last frame that a logger has acknowledged in its promised epoch. Returns `None` if there is none,
+    /// or if the logger runs an older release. The value is carried in `term`, encoded as its distance from
+    /// the end of the log plus one.
     #[must_use]
     pub fn acknowledged(&self) -> Option<Seq> {
         let distance = self.term.0.checked_sub(1).filter(|_| self.role == Role::Logger)?;
         self.position.seq.0.checked_sub(distance.into()).map(Seq)
     }
 
-    /// A logger's heartbeat with the position that it has acknowledged last.
+    /// Stores the last acknowledged position in a logger's heartbeat.
     #[must_use]
     pub fn with_acknowledged(self, acknowledged: Position) -> Self {
         let distance = self.position.seq.0.checked_sub(acknowledged.seq.0);
@@ -164,16 +169,16 @@ impl NodeHeartbeat {
     }
 }
 
-/// The state of an epoch in its sequencer's heartbeat.
+/// The leading sequencer's heartbeat, which reports the progress of its epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct LeaderHeartbeat {
     /// The epoch.
     pub epoch: Epoch,
-    /// The process.
+    /// Identifies the leader's process.
     pub nonce: u64,
     /// The last position of the adopted history. The epoch's `EpochStart` is the next frame.
     pub parent: Position,
-    /// The last stamped position.
+    /// The position of the last sequenced frame.
     pub last: Position,
     /// The last committed position.
     pub committed: Position,
@@ -181,7 +186,7 @@ pub struct LeaderHeartbeat {
     pub start_held: bool,
     /// Whether the epoch's opening frame is committed.
     pub open: bool,
-    /// The number of the last committed command of operators.
+    /// The number of the last committed operator command.
     pub operator_commands: u64,
 }
 
@@ -196,7 +201,7 @@ pub struct IssuedIncarnation {
     pub incarnation: Incarnation,
 }
 
-/// The hot engine, whose events gateways publish, and the engines behind it.
+/// The engine roles for one term: the hot engine, whose events gateways deliver, and its standbys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct HotEngine {
     /// The term.
@@ -205,17 +210,17 @@ pub struct HotEngine {
     pub engine: NodeId,
     /// Identifies its process.
     pub token: u64,
-    /// The engine that takes over if the hot one fails. The supervisors choose it; an engine that has just
-    /// taken over has none yet.
+    /// The engine that takes over if the hot one fails. The supervisors choose it. Until they do, an engine
+    /// that has just taken over names its predecessor.
     pub successor: Option<NodeId>,
-    /// The engine that writes snapshots. It pauses for a moment at the start of one, so it is a warm engine,
-    /// and not the successor if there is another one.
+    /// The engine that writes snapshots. Starting a snapshot pauses an engine briefly, so the supervisors
+    /// prefer a warm engine, and if possible one that is not the successor.
     pub snapshot_writer: Option<NodeId>,
 }
 
 impl HotEngine {
-    /// The order of terms: by number, then by engine. So if two engines take the same term, one of them gives
-    /// it up.
+    /// The sort key for competing claims: term first, then engine id. If two engines claim the same term, the
+    /// one with the lower id steps down.
     #[must_use]
     pub fn rank(&self) -> (Term, NodeId) {
         (self.term, self.engine)

@@ -8,13 +8,14 @@ use wire::{Nanos, NodeId, OperatorName, ReasonText};
 
 /// The maximum size of all uncommitted commands in bytes: they must fit in one datagram.
 const MAX_UNCOMMITTED_BYTES: usize = 1_000;
-/// The size of a command there without its body.
+/// The bytes budgeted for each command in the datagram, in addition to its body.
 const COMMAND_OVERHEAD: usize = 16;
-/// The number of committed commands that are kept. The stream can lose them again if operators accept a loss.
+/// The minimum number of recent commands to retain, even after they commit. If an operator accepts data loss,
+/// the log may lose them, and they must be resent.
 const MIN_KEPT: usize = 256;
 
-/// An accepted instruction, as a record of the control log. Like every record it can be proposed twice or too
-/// late.
+/// The control log record for an accepted instruction. As with every record, duplicate and stale proposals
+/// are harmless.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct AcceptedInstruction {
     /// The id of the instruction.
@@ -45,38 +46,39 @@ pub enum InstructionEffect {
     Node(NodeOperation),
 }
 
-/// A numbered command of an operator for the stream.
+/// An operator's command, numbered so that the sequencer appends it to the log exactly once.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct OperatorCommand {
-    /// Its number among all commands of operators, from 1 on. It becomes the `source_seq` of the frame.
+    /// The command's number among all operator commands, starting at 1. It becomes the frame's `source_seq`.
     pub number: u64,
     /// The command.
     pub command: AdminCommand,
 }
 
-/// The state after a sequence of accepted instructions. The same sequence always gives the same state.
+/// The deterministic state that results from applying accepted instructions in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct OperatorState {
     /// The latest acceptance time.
     now: Nanos,
-    /// All accepted instructions, with the numbers of their commands. Expired ones stay, since the time can be taken back.
+    /// Maps each accepted instruction's id to its command number, for deduplication. Expired ids are never
+    /// evicted, because the cluster's time can be reset backwards.
     accepted: BTreeMap<u64, Option<u64>>,
     /// The number of the last command.
     last_command: u64,
     /// The latest commands in order. They include all that may be uncommitted.
     commands: VecDeque<OperatorCommand>,
-    /// The number of changes of promoted and drained nodes.
+    /// The number of node operations applied so far, which versions the list of drained nodes.
     node_changes: u64,
     drained: BTreeSet<NodeId>,
-    /// The loggers and supervisors that are not to vote.
+    /// The loggers and supervisors that an operator has removed from voting.
     removed: BTreeSet<NodeId>,
-    /// The node to prefer for the next lead of its role, and when that expires.
+    /// The node that an operator wants as the next leader or hot engine, and when that preference expires.
     promoted: Option<(NodeId, Nanos)>,
 }
 
 impl OperatorState {
-    /// Accepts an instruction. Returns false if it has expired, was accepted before, or assumes another
-    /// state.
+    /// Applies an instruction. Returns false if it has expired or is a duplicate, or if its command has an
+    /// unexpected number or exceeds the capacity for uncommitted commands.
     pub fn accept(&mut self, accepted: &AcceptedInstruction) -> bool {
         let AcceptedInstruction { id, until, at, effect, .. } = accepted;
         self.now = self.now.max(*at);
@@ -125,7 +127,8 @@ impl OperatorState {
         }
     }
 
-    /// Whether this command fits in the datagram of uncommitted commands after number `done`.
+    /// Whether `command` fits in one datagram together with the uncommitted commands, which are those
+    /// numbered above `done`.
     #[must_use]
     pub fn has_room(&self, command: &AdminCommand, done: u64) -> bool {
         let waiting =
@@ -133,7 +136,7 @@ impl OperatorState {
         waiting.chain([command]).map(command_len).sum::<usize>() <= MAX_UNCOMMITTED_BYTES
     }
 
-    /// Ends the promotion of this node: it has the lead now, or was drained.
+    /// Clears a pending promotion of `node`, once the node has taken the lead or been drained.
     pub(crate) fn clear_promotion(&mut self, node: NodeId) {
         self.promoted = self.promoted.filter(|(promoted, _)| *promoted != node);
     }
@@ -144,8 +147,9 @@ impl OperatorState {
         self.accepted.get(&id).copied()
     }
 
-    /// The number of the next command, if those up to `done` are committed. After a restore the stream has commands that this
-    /// control log has never seen.
+    /// The number to assign to the next command, given that commands up to `done` are committed. `done` can
+    /// exceed `last_command` after a restore, when the log contains commands that this control log has never
+    /// seen.
     #[must_use]
     pub fn next_command(&self, done: u64) -> u64 {
         self.last_command.max(done) + 1
@@ -179,13 +183,14 @@ impl OperatorState {
         (self.node_changes > 0).then_some(&self.drained)
     }
 
-    /// The loggers and supervisors that are not to vote. Each keeps its vote until the others can do without it.
+    /// The loggers and supervisors that an operator has removed. Each keeps voting until the others can form
+    /// a quorum without it.
     #[must_use]
     pub fn removed(&self) -> &BTreeSet<NodeId> {
         &self.removed
     }
 
-    /// The number of changes of promoted and drained nodes.
+    /// The number of node operations applied so far, which versions the list of drained nodes.
     #[must_use]
     pub fn node_changes(&self) -> u64 {
         self.node_changes
@@ -256,7 +261,7 @@ mod tests {
         assert!(state.accept(&accepted(16, 100, 1, command(16, 3))));
         let numbers: Vec<_> = state.uncommitted(5).map(|command| command.number).collect();
         assert_eq!(numbers, (6..=16).collect::<Vec<_>>());
-        // If the stream has lost them, they are sent again, as many at a time as fit.
+        // Commands that the log has lost are resent, one datagram's worth at a time.
         let numbers: Vec<_> = state.uncommitted(0).map(|command| command.number).collect();
         assert_eq!(numbers, (1..=15).collect::<Vec<_>>());
     }

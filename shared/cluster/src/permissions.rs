@@ -1,5 +1,7 @@
-//! What each instruction needs of the operators who sign it. That goes by its effect: where money needs two operators, so does whatever
-//! moves money under another name, or hands out the means to.
+//! The permissions and number of signatures that each instruction requires.
+//!
+//! Requirements depend on an instruction's effect. If moving money needs two operators, so does any
+//! instruction that moves money indirectly or grants the ability to move it.
 
 use crate::Schema;
 use crate::instruction::{InstructionRefusal, OperatorRequest};
@@ -12,17 +14,17 @@ use wire::OperatorName;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OperatorPermission {
-    /// Instruments, trading phases, trades, and orders of participants.
+    /// Manage instruments, trading phases, trades, and participants' orders.
     Market,
-    /// Money, shares, limits, and rights in the ledger.
+    /// Manage money, shares, limits, and ledger rights.
     Money,
-    /// Participants, accounts, sessions, API keys.
+    /// Manage participants, accounts, sessions and API keys.
     Members,
-    /// The work of nodes, and the version of the exchange's rules.
+    /// Promote, drain and remove nodes, and activate rules versions.
     Nodes,
-    /// Instructions that give up data: accepting a loss, skipping a command, taking the time back.
+    /// Issue destructive instructions: accept data loss, skip a command, or reset the time backwards.
     Recovery,
-    /// New customers with their first key, also where `members` or `money` need two operators.
+    /// Onboard new customers with their first key, even where `members` or `money` would need two operators.
     Signup,
 }
 
@@ -49,30 +51,31 @@ impl fmt::Display for OperatorPermission {
 pub struct Signer<'a> {
     /// Its name.
     pub name: OperatorName,
-    /// Its public key. Operators with the same one count once.
+    /// The operator's public key. Operators who share a key count as one signer.
     pub key: &'a [u8],
     /// Its permissions.
     pub may: &'a [OperatorPermission],
 }
 
-/// What a request needs.
+/// The authorisation that an operator request requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Requirement {
-    /// Its own permission.
+    /// The permission that normally covers the request.
     pub permission: OperatorPermission,
-    /// Where `money` needs two operators, it needs that permission too.
+    /// Whether the request can move money indirectly. If so, it also requires the `money` permission wherever
+    /// `money` needs two operators.
     pub reaches_money: bool,
-    /// The permission `signup` is enough for it.
+    /// Whether the `signup` permission alone is sufficient.
     pub is_signup: bool,
-    /// It only prevents something, so one operator is always enough.
+    /// Whether the request only blocks or revokes something, in which case one operator is always enough.
     pub is_withdrawal: bool,
 }
 
 impl OperatorRequest {
-    /// What the request needs.
+    /// The authorisation that this request requires.
     ///
     /// # Errors
-    /// Operators cannot give this command.
+    /// The command is not one that operators can issue.
     pub fn requirement(&self, schema: &dyn Schema) -> Result<Requirement, InstructionRefusal> {
         match self {
             Self::Command(command) => schema.requirement(command),
@@ -83,16 +86,17 @@ impl OperatorRequest {
 }
 
 impl Requirement {
-    /// This permission and nothing else.
+    /// A requirement for `permission` alone, with no special cases.
     #[must_use]
     pub const fn of(permission: OperatorPermission) -> Self {
         Self { permission, reaches_money: false, is_signup: false, is_withdrawal: false }
     }
 
-    /// Checks the operators who have signed, at least one. `two` are the permissions that need a second operator.
+    /// Checks that `signers`, which must not be empty, satisfy the requirement. `two` lists the permissions
+    /// that need a second operator.
     ///
     /// # Errors
-    /// One of them lacks a permission, or a second one is needed.
+    /// A signer lacks a permission, or a second signer is needed.
     pub fn check(self, two: &[OperatorPermission], signers: &[Signer<'_>]) -> Result<(), InstructionRefusal> {
         let needed: &[_] = if self.is_signup && signers.iter().all(|signer| signer.may.contains(&Signup)) {
             &[Signup]

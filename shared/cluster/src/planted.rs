@@ -6,7 +6,7 @@
 #[cfg(all(lockstep_planted, not(debug_assertions)))]
 compile_error!("lockstep_planted is for tests: no build without debug assertions may have it");
 
-/// The faults.
+/// A deliberate protocol bug that a test can switch on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u32)]
 pub enum Fault {
@@ -35,10 +35,11 @@ pub enum Fault {
     MixEpochs,
     /// A sequencer begins with a single promise.
     SinglePromiseQuorum,
-    /// Frames of an old epoch are committed before the new epoch's start is: loggers acknowledge them, and
-    /// they are counted. One of the two alone would be harmless.
+    /// Frames of an old epoch commit before the new epoch's `EpochStart` does. This plants two bugs, since
+    /// either alone is harmless: loggers acknowledge such frames, and the commit rule counts them.
     CommitBeforeStart,
-    /// A gateway forgets a command when it is sequenced, and not when it is committed.
+    /// A gateway drops a command from its retransmission buffer once it is sequenced, without waiting for the
+    /// commit.
     ReleaseWhenSequenced,
     /// A logger in a new epoch still accepts frames of the old sequencer.
     AcceptOldLeader,
@@ -54,11 +55,11 @@ pub enum Fault {
     LeadWithAnyClock,
     /// A sequencer adopts every step of its host's clock.
     AdoptAnyStep,
-    /// A logger gives up its log from a damaged frame on, and keeps its vote.
+    /// A logger truncates its log at a corrupt frame, yet keeps its vote.
     DamageAsAbsent,
     /// A logger does not fetch damaged frames from the others.
     SkipRepair,
-    /// A supervisor that hears no majority of the loggers keeps the lead, and decides.
+    /// A supervisor that is cut off from a majority of the loggers stays leader and keeps making decisions.
     LeadWhileDeaf,
     /// Supervisors do not notice that a logger's disk has gone back in time.
     TrustOldDisk,
@@ -71,7 +72,7 @@ impl Fault {
     pub const OF_HOSTS: [Self; 4] =
         [Self::LeadWithAnyClock, Self::AdoptAnyStep, Self::DamageAsAbsent, Self::SkipRepair];
 
-    /// The faults that only a network that fails in part, or a disk that goes back, reveals.
+    /// The faults that show up only under partial network failures or when a disk is rolled back.
     pub const OF_NETWORKS: [Self; 3] = [Self::LeadWhileDeaf, Self::TrustOldDisk, Self::HideUnserved];
 
     /// All faults.
@@ -105,11 +106,11 @@ impl Fault {
     ];
 }
 
-/// In builds with planted faults an engine panics while it executes a new order whose name begins like this.
-/// Clusters must survive that; it is no fault for the checks to find.
+/// In builds with planted faults, an engine panics on a new order whose client order id has this prefix. The
+/// cluster must survive that; it is not a fault for the checks to detect.
 pub const POISON: &[u8] = b"POISON";
 
-/// Whether engines panic at an order of this name.
+/// Whether an order with this client order id makes engines panic.
 #[cfg(lockstep_planted)]
 #[must_use]
 pub fn is_poison(name: &[u8]) -> bool {
@@ -124,8 +125,8 @@ pub const fn is_poison(_: &[u8]) -> bool {
     false
 }
 
-/// In builds with planted faults an engine that was told to diverge executes a new order whose name begins
-/// like this with twice its quantity.
+/// In builds with planted faults, an engine that was told to diverge doubles the quantity of a new order
+/// whose client order id has this prefix.
 pub const DOUBLE_QTY: &[u8] = b"DOUBLE_QTY";
 
 #[cfg(lockstep_planted)]

@@ -11,7 +11,8 @@ pub const MAX_PANIC_MESSAGE_BYTES: usize = 240;
 /// A quarantined command: engines skip it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Quarantine {
-    /// The position of the command. In another history its number has no meaning.
+    /// The command's full position. The sequence number alone could refer to a different command in another
+    /// history.
     pub position: Position,
     /// The operator who requested it.
     pub by: OperatorName,
@@ -19,7 +20,7 @@ pub struct Quarantine {
     pub why: ReasonText,
 }
 
-/// An engine's report of the command before which it has stopped.
+/// An engine's report that it has stopped just before a command that previously made it panic.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct StoppedEngine {
     /// Identifies the engine's process.
@@ -28,14 +29,14 @@ pub struct StoppedEngine {
     pub at: Position,
     /// The panic message, at most [`MAX_PANIC_MESSAGE_BYTES`] long.
     pub panic_message: String,
-    /// The frame of the command; a long one without its attachments.
+    /// The command's frame. Attachments are omitted if the frame is long.
     pub frame: Vec<u8>,
 }
 
-/// Why a command is not quarantined.
+/// Why the supervisors reject a quarantine request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum QuarantineRefusal {
-    /// An engine has executed it, so clients may know its result.
+    /// An engine has already executed the command, so clients may have seen its result.
     #[error(
         "engine {engine} has executed it (it is at frame {}): clients may know its result, and engines that leave it out would \
          differ. Find out why the other engine cannot execute it: another build, another machine?",
@@ -47,7 +48,7 @@ pub enum QuarantineRefusal {
         /// Its position.
         at: Position,
     },
-    /// No present engine has stopped before it.
+    /// No live engine has stopped at the command.
     #[error(
         "no running engine stops before it: start the engine that panicked, and name the frame that it reports"
     )]

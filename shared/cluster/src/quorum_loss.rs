@@ -4,7 +4,7 @@ use crate::electorate::{Electorate, Voter};
 use serde::{Deserialize, Serialize};
 use wire::{Epoch, NodeId, Position};
 
-/// A logger that is present, with the end of its log.
+/// A reachable logger and its last log position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct SurvivingLogger {
     /// The logger and its incarnation.
@@ -22,28 +22,29 @@ pub struct QuorumLoss {
     pub voters: Electorate,
     /// The voters that were replaced: their loggers have new incarnations without the old frames.
     pub replaced: Vec<Voter>,
-    /// The loggers that are present.
+    /// The loggers that are currently sending heartbeats.
     pub present: Vec<SurvivingLogger>,
     /// The other configured loggers.
     pub missing: Vec<NodeId>,
 }
 
 impl QuorumLoss {
-    /// Whether the missing loggers can end the loss by returning: then a majority of the votes is present
-    /// again, with all acknowledged frames.
+    /// Whether the return of the missing loggers would restore a majority of the voters, and with it all
+    /// acknowledged frames.
     #[must_use]
     pub fn may_end_by_itself(&self) -> bool {
         self.voters.len() - self.replaced.len() >= self.voters.majority()
     }
 
-    /// The order with which an operator accepts the loss.
+    /// Builds the recovery order that an operator sends to accept this loss.
     #[must_use]
     pub fn accept_loss(&self) -> RecoveryOrder {
         RecoveryOrder { after: self.after, loggers: self.present.clone() }
     }
 
-    /// Whether both list the same incarnations of the same loggers. The logs may have grown meanwhile: the
-    /// sequencer still stamps ticks, and the loggers store them, though nothing can be committed.
+    /// Whether two reports are equal apart from the loggers' log positions. Logs can grow during a quorum
+    /// loss, because the sequencer keeps sequencing ticks and the loggers store them, even though nothing
+    /// commits.
     #[must_use]
     pub fn names_same_loggers(&self, other: &Self) -> bool {
         let voters = |loss: &Self| loss.present.iter().map(|survivor| survivor.voter).collect::<Vec<_>>();
@@ -65,8 +66,8 @@ impl QuorumLoss {
     }
 }
 
-/// An operator's order to continue with these loggers only, whatever their logs lack. It is valid only as
-/// long as they are the present ones.
+/// An operator's order to continue with only these loggers, even if they lack committed frames. It is valid
+/// only while exactly these loggers are reachable.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct RecoveryOrder {
     /// The highest granted epoch that the operator saw.

@@ -1,4 +1,4 @@
-//! What the nodes that execute nothing need to know of an application's messages.
+//! Describes an application's messages to the nodes that handle them without executing them.
 
 use crate::permissions::Requirement;
 use crate::{AdminCommand, InstructionRefusal, OperatorPermission, Priority};
@@ -6,25 +6,29 @@ use std::fmt::{self, Debug};
 use std::panic::RefUnwindSafe;
 use wire::{CommandKind, Event, ExtraCommandKind, Frame, FrameError, Rules};
 
-/// The version of the cluster's own behaviour (digests, datagrams, seals) with which a new log begins, unless it is an exchange's.
-/// The numbers are those of the exchange's rules, which decide both there.
+/// The version of cluster-level behaviour (digests, datagram format, authentication) for a new log of any
+/// application other than the exchange. It shares its numbering with the exchange's rules version, which in
+/// an exchange's log governs both the application and the cluster.
 pub const LEVEL: u8 = 7;
 
-/// The messages of an application. The defaults are for one whose operators have only the cluster's own commands.
+/// Validates, authorises and formats an application's messages. The default methods suit an application that
+/// defines no operator commands of its own.
 pub trait Schema: Debug + Send + Sync + RefUnwindSafe {
-    /// It is part of a cluster's id, so that no other application opens its files or hears its nodes. The exchange has none.
+    /// The application's name, or `None` for the exchange. The name is part of the cluster id, so that other
+    /// applications reject this cluster's files and messages.
     fn name(&self) -> Option<&'static str>;
 
-    /// The newest version of its behaviour that this build has. A new log begins with it.
+    /// The application's newest rules version in this build. A new log starts with this version.
     fn newest_rules(&self) -> Rules;
 
     /// Whether gateways may send this command.
     ///
     /// # Errors
-    /// An engine could not read it.
+    /// The command is malformed, so an engine could not decode it.
     fn check_request(&self, frame: &Frame<'_>) -> Result<bool, FrameError>;
 
-    /// The first rules under which engines execute an operator's command; `None` if this build does not know it as one.
+    /// The minimum rules version for an operator command, or `None` if this build does not recognise it as an
+    /// operator command.
     fn required_rules(&self, command: &AdminCommand) -> Option<Rules> {
         let is_known = match command.any_command().ok()? {
             wire::AnyCommand::Base(wire::Command::RulesVersion(body)) => {
@@ -35,24 +39,25 @@ pub trait Schema: Debug + Send + Sync + RefUnwindSafe {
         is_known.then_some(Rules(1))
     }
 
-    /// What a command needs of the operators who sign it.
+    /// The authorisation that an operator command requires.
     ///
     /// # Errors
-    /// Operators cannot give it.
+    /// The command is not one that operators can issue.
     fn requirement(&self, command: &AdminCommand) -> Result<Requirement, InstructionRefusal> {
         self.required_rules(command).ok_or(InstructionRefusal::NotAnOperatorCommand(command.kind))?;
         let activates = command.kind == CommandKind::RulesVersion as u8;
         Ok(Requirement::of(if activates { OperatorPermission::Nodes } else { OperatorPermission::Recovery }))
     }
 
-    /// Which of the waiting commands go first.
+    /// The command's priority when several instructions are waiting for the supervisors.
     fn priority(&self, _command: &AdminCommand) -> Priority {
         Priority::Normal
     }
 
-    /// Writes a frame without its header, for `log dump`. [`crate::text::cluster_command`] writes those of the cluster.
+    /// Formats a frame's body for `log dump`. Use [`crate::text::cluster_command`] for the cluster's own
+    /// commands.
     fn describe_command(&self, to: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result;
 
-    /// Writes an event without its header.
+    /// Formats an event's body as text.
     fn describe_event(&self, to: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Result;
 }

@@ -13,15 +13,15 @@ pub struct Status {
     pub cluster: u64,
     /// The node.
     pub node: NodeId,
-    /// The id of its process, which shows restarts.
+    /// The node's process id. A change indicates a restart.
     pub process: u32,
     /// The node's time when it sent this.
     pub at: Nanos,
     /// The followed epoch.
     pub epoch: Epoch,
-    /// The last position that it has stamped, executed, written or received.
+    /// The last position that the node has sequenced, executed, written or received, depending on its role.
     pub position: Position,
-    /// The number of messages in its streams that it has not received yet.
+    /// How many messages the node is behind on the streams that it follows.
     pub lag: u64,
     /// The counters of its streams.
     pub traffic: Traffic,
@@ -38,10 +38,9 @@ pub struct Traffic {
     pub delivered: u64,
     /// Messages received again and dropped.
     pub duplicates: u64,
-    /// Messages that were lost or late and requested again. The history that a node reads after its start
-    /// does not count.
+    /// Lost or late messages for which retransmission was requested. Catch-up after startup is not counted.
     pub repaired: u64,
-    /// Datagrams of other sessions, and damaged ones.
+    /// Datagrams that were corrupt or belonged to another MoldUDP64 session.
     pub unusable: u64,
 }
 
@@ -68,16 +67,16 @@ pub struct PositionDigest {
     pub digest: Digest,
 }
 
-/// Why a gateway refuses new orders, other than a dispute between engines.
+/// Why a gateway sheds new orders. A halt for an engine dispute is reported separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Overload {
     /// No heartbeat of a leading sequencer arrived for longer than a failover takes.
     Leaderless,
     /// The number of uncommitted frames is close to its limit: the loggers are too slow.
     Loggers,
-    /// The ring of the hot engine is nearly full.
+    /// The hot engine's input ring buffer is nearly full.
     Engine,
-    /// The ring of its successor is nearly full.
+    /// The successor engine's input ring buffer is nearly full.
     Successor,
     /// The number of the gateway's uncommitted commands is close to its limit.
     Gateway,
@@ -112,7 +111,7 @@ pub enum Detail {
         refused: u64,
         /// Gateway connections that were closed after a protocol error.
         closed_lanes: u32,
-        /// How often commands had to wait since the limit of uncommitted frames was reached.
+        /// How often commands had to wait because the limit on uncommitted frames was reached.
         waits: u64,
     },
     /// A supervisor.
@@ -140,7 +139,7 @@ pub enum Detail {
         mode: EngineMode,
         /// Whether it has executed nearly all frames that it knows to be committed.
         ready: bool,
-        /// The command before which it has stopped, since it made the engine panic.
+        /// The command at which the engine has stopped because executing it caused a panic.
         stopped: Option<Seq>,
         /// The highest term that it knows. A hot engine publishes in it.
         term: Term,
@@ -148,12 +147,12 @@ pub enum Detail {
         outbound: Outbound,
         /// The number of frames in the ring between its receiving thread and its matching thread.
         ring_used: u32,
-        /// The capacity of that ring.
+        /// The capacity of the ring between the receiving and matching threads.
         ring_len: u32,
         /// Orders resting in all books.
         resting: u64,
-        /// Digests at committed positions, newest first: at the last executed frame, if it is committed, then
-        /// at the latest regular positions.
+        /// Digests at committed positions, newest first: the last executed frame if it is committed, then the
+        /// most recent periodic samples.
         marks: Vec<PositionDigest>,
     },
     /// A logger.
@@ -185,21 +184,22 @@ pub enum Detail {
         sessions: u32,
         /// The number of its uncommitted commands.
         in_flight: u32,
-        /// The limit of that number.
+        /// The maximum for `in_flight`.
         in_flight_limit: u32,
         /// The number of client requests without a response.
         unanswered: u32,
-        /// Whether it refuses new orders because of a dispute between engines.
+        /// Whether the gateway rejects new orders because of a dispute between engines.
         halted: bool,
-        /// Any other reason why it refuses new orders at the moment.
+        /// The overload for which the gateway currently rejects new orders, if any.
         overload: Option<Overload>,
-        /// The number of new orders refused because of an overload.
+        /// The number of new orders rejected because of overload.
         shed: u64,
         /// The number of the last published event.
         outbound: Outbound,
         /// The last sequence number that it knows to be committed.
         committed: Seq,
-        /// The number of dropped events whose command is not in the history.
+        /// The number of speculative events discarded because their originating command was dropped from the
+        /// log.
         void: u64,
     },
     /// A node that only reads the stream of events.
@@ -208,7 +208,7 @@ pub enum Detail {
         role: Role,
         /// The number of the last processed event.
         outbound: Outbound,
-        /// Whether there were no further events at the last check.
+        /// Whether the follower was caught up at the last check.
         current: bool,
     },
     /// A relay, which copies the log to another site.
@@ -219,7 +219,7 @@ pub enum Detail {
         held: Seq,
         /// The last event that the other site has synced.
         outbound: Outbound,
-        /// The recent delay between stamping a frame and syncing it at the other site.
+        /// The recent delay between sequencing a frame and syncing it at the other site.
         delay: Nanos,
     },
 }
@@ -243,9 +243,9 @@ impl Detail {
 /// Why a node cannot do its work at the moment. It may become ready by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Unready {
-    /// A sequencer is not the leader and receives no heartbeats of one.
+    /// A standby sequencer is not receiving heartbeats from a leader.
     Leaderless,
-    /// A supervisor knows no leader of the supervisors.
+    /// A supervisor does not know of a Raft leader.
     NoSupervisorLeads,
     /// An engine has not executed all committed frames.
     Behind,

@@ -1,5 +1,9 @@
-//! The state of the sequenced stream that a sequencer needs to continue it: the progress of each gateway, the
-//! last timestamp, the rules, and the start of the epoch.
+//! The state that a new leader needs to continue the log: each gateway's last command number, the last
+//! timestamp, the rules version, and how the last epoch started.
+//!
+//! The state is derived from the log alone and is included in snapshots, so sequencers need no storage of
+//! their own. After a failover, it lets the leader deduplicate retransmitted commands and keep timestamps
+//! monotonic.
 
 use crate::electorate::{Electorate, Voter};
 use crate::{EpochInfo, GatewayInstance};
@@ -12,10 +16,11 @@ use wire::{
 
 /// The first of the administrative command kinds.
 pub const FIRST_ADMINISTRATIVE_KIND: u8 = 0x40;
-/// The kinds of clients' requests, in any application.
+/// The range of command kinds that every application uses for client requests.
 const REQUEST_KINDS: std::ops::Range<u8> = 0x20..FIRST_ADMINISTRATIVE_KIND;
 
-/// Whether a frame is one of those that change nothing but the time and the progress of their gateway. Nearly all are.
+/// Whether the frame is an ordinary client request, as nearly all are. Such a frame changes only the
+/// timestamp and its gateway's progress.
 #[inline]
 fn is_usual_request(header: &FrameHeader) -> bool {
     let is_numbered = { header.source_seq }.0 > 0;
@@ -41,11 +46,12 @@ enum Change {
     Start(Box<EpochInfo>),
     /// The frame that opens the epoch, so that its frames can be committed.
     Open(Seq),
-    /// The first rules of a log, with the [level](crate::schema::LEVEL) of the cluster.
+    /// The log's initial `RulesVersion` command, which carries the cluster's [level](crate::schema::LEVEL).
     Rules(u8),
     /// An administrative command of the sequencer itself.
     Administration,
-    /// The frame with this number takes the time back.
+    /// An operator's `ResetTime`, which may move time backwards: its source, command number and sequence
+    /// number.
     ResetTime(GatewayInstance, u64, Seq),
     /// Engines skip the command at this position.
     Quarantine(Position),
@@ -53,8 +59,8 @@ enum Change {
 }
 
 impl StreamUpdate {
-    /// Whether the update of the next frame makes that of this one needless: both are usual requests, and their gateway has numbered
-    /// them one after the other.
+    /// Whether the update for `frame` can be skipped because the one for `next` overwrites it. This holds for
+    /// consecutively numbered client requests from the same gateway incarnation.
     #[inline]
     #[must_use]
     pub fn is_superseded(frame: &Frame<'_>, next: &Frame<'_>) -> bool {
@@ -100,7 +106,8 @@ impl StreamUpdate {
             }
         };
         let snapshot = kind.filter(|kind| kind.takes_snapshot()).map(|_| frame.position());
-        // Commands of operators are numbered, too, so `change` does not show it for them.
+        // An operator's `RulesVersion` is numbered and so becomes a plain `Change::Command`. Extract the
+        // version separately.
         let rules = match kind {
             Some(CommandKind::RulesVersion) => match frame.command() {
                 Ok(Command::RulesVersion(body)) => Some(body.rules),
@@ -121,7 +128,7 @@ pub struct GatewayProgress {
     pub last: u64,
 }
 
-/// The state after a prefix of the stream. The same prefix always gives the same state.
+/// The sequencing state, computed deterministically from a prefix of the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct StreamState {
     gateways: BTreeMap<NodeId, GatewayProgress>,
@@ -132,20 +139,21 @@ pub struct StreamState {
     level: u8,
     founding: Founding,
     last_snapshot: Position,
-    /// The positions of quarantined commands, in the order of their quarantine.
+    /// The positions of quarantined commands, in the order in which they were quarantined.
     quarantined: Vec<Position>,
-    /// How the last epoch began. `None` before the first, and after a snapshot of an older release.
+    /// How the last epoch started. `None` before the first epoch, and after loading a snapshot from an older
+    /// release.
     epoch_info: Option<EpochInfo>,
-    /// The frames that took the time back, with their time stamps.
+    /// The sequence number and timestamp of each frame that moved time backwards.
     time_resets: Vec<(Seq, Nanos)>,
 }
 
-/// The progress of the exchange's founding commands.
+/// Progress through the founding commands, which write the initial configuration to a new log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Founding {
-    /// So many founding commands are in the stream, and nothing after them.
+    /// The log contains this many founding commands and nothing after them.
     Partial(usize),
-    /// A later command is in the stream, so all founding commands are.
+    /// The log contains a later command, which implies that all founding commands are in it.
     Complete,
 }
 
@@ -181,7 +189,7 @@ impl StreamState {
         if let Some(at) = update.snapshot {
             self.last_snapshot = at;
         }
-        // Only an exchange's log can go back to earlier rules.
+        // Ignore a downgrade of the rules version, except in an exchange's log (level 0), which allows it.
         self.rules =
             update.rules.filter(|rules| self.level == 0 || *rules > self.rules).unwrap_or(self.rules);
         match update.change {
@@ -224,7 +232,7 @@ impl StreamState {
         self.gateways.get(&OPERATORS).map_or(0, |progress| progress.last)
     }
 
-    /// The frames that took the time back, with their time stamps, in the order of the log.
+    /// The sequence number and timestamp of each frame that moved time backwards, in log order.
     #[must_use]
     pub fn time_resets(&self) -> &[(Seq, Nanos)] {
         &self.time_resets
@@ -236,7 +244,7 @@ impl StreamState {
         self.timestamp
     }
 
-    /// Whether the stream has activated rules.
+    /// Whether the log has activated a rules version yet.
     #[must_use]
     pub fn has_rules(&self) -> bool {
         self.rules != Rules(0)
@@ -248,15 +256,16 @@ impl StreamState {
         self.rules
     }
 
-    /// The version that decides the cluster's own behaviour: digests, datagrams and seals.
+    /// The version that governs cluster-level behaviour: digests, datagram format and authentication.
     #[inline]
     #[must_use]
     pub fn cluster_rules(&self) -> Rules {
         if self.level == 0 { self.rules } else { Rules(self.level.into()) }
     }
 
-    /// The number of founding commands in the stream; `usize::MAX` once there are others. An epoch begins
-    /// with the missing founding commands, so they all come before any other command.
+    /// How many founding commands (the initial configuration) the log contains, or `usize::MAX` once another
+    /// command has followed them. A new leader sequences any missing ones first, so they precede all other
+    /// commands.
     #[must_use]
     pub fn founding_commands(&self) -> usize {
         match self.founding {
@@ -265,7 +274,7 @@ impl StreamState {
         }
     }
 
-    /// The positions of quarantined commands, in the order of their quarantine.
+    /// The positions of quarantined commands, in the order in which they were quarantined.
     #[must_use]
     pub fn quarantined(&self) -> &[Position] {
         &self.quarantined
@@ -283,7 +292,7 @@ impl StreamState {
         self.epoch_info.as_ref()
     }
 
-    /// Writes it in the format of snapshots (`docs/internals/snapshot.md`).
+    /// Serialises the state in the snapshot format (`docs/internals/snapshot.md`).
     pub fn write(&self, to: &mut Vec<u8>) {
         let Self {
             gateways,
@@ -396,8 +405,8 @@ impl StreamState {
     }
 }
 
-/// Sizes in bytes: of the fixed part, of a quarantined position, of the epoch's start, of each of its
-/// loggers, of a reset of the time, and of each gateway.
+/// The size in bytes of the serialised state's fixed header. The following constants are the sizes of a
+/// quarantined position, the epoch start, a voter, a time reset and a gateway's progress.
 const HEADER_LEN: usize = 48;
 const POSITION_LEN: usize = 24;
 const START_LEN: usize = 24;
@@ -460,7 +469,7 @@ mod tests {
     use wire::frame::{self, Origin};
     use wire::{CommandBody, MAX_FRAME_LEN, SourceSeq};
 
-    /// Stamps a command after a position and applies it.
+    /// Sequences a command after `at`, advances `at`, and applies the frame to `state`.
     fn apply<B: CommandBody>(
         state: &mut StreamState,
         at: &mut Position,

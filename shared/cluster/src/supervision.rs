@@ -1,5 +1,13 @@
-//! The rules of a supervisor: which nodes have failed or make no progress, which loggers have caught up, and
-//! what to decide about it. No I/O.
+//! A supervisor's decision logic: failure detection, failover and membership changes.
+//!
+//! Every supervisor tracks the nodes' heartbeats and applies the control log. The Raft leader also proposes
+//! records, one at a time, for example to replace a silent sequencer or to promote a caught-up logger. A
+//! decision is announced only after it is applied, and the announcement is repeated because datagrams can be
+//! lost.
+//!
+//! Safety does not depend on accurate failure detection. Records are compare-and-set operations, so a stale
+//! proposal has no effect, and a false suspicion only costs an unnecessary failover. This module does no I/O,
+//! so the simulator can drive it deterministically.
 
 mod dispute;
 mod engines;
@@ -30,7 +38,7 @@ pub use hearing::Hearing;
 /// The timeouts of a supervisor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SupervisorTimeouts {
-    /// A node without a heartbeat for this time has failed.
+    /// A node is considered failed after this long without a heartbeat.
     pub failover: Nanos,
     /// The interval for repeating announcements.
     pub announce: Nanos,
@@ -38,11 +46,13 @@ pub struct SupervisorTimeouts {
     pub propose_again: Nanos,
 }
 
-/// How often the timeout for a stalled sequencer can double.
+/// How many times the timeout for a stalled sequencer can double.
 const MAX_DOUBLINGS: u32 = 5;
-/// The longest timeout for a sequencer after false alarms, as a multiple of the configured one. Clients wait for it.
+/// Caps the sequencer's failover timeout after false alarms, as a multiple of the configured timeout. The cap
+/// is low because clients have to wait out this timeout.
 const MAX_SEQUENCER_FACTOR: u64 = 4;
-/// The same for the hot engine. Its successor takes over without the supervisors, so they can wait longer.
+/// Caps the hot engine's failover timeout after false alarms, as a multiple of the configured timeout. The
+/// cap can be high because the successor takes over without the supervisors.
 const MAX_ENGINE_FACTOR: u64 = 16;
 
 /// The configured nodes, by role.
@@ -50,7 +60,8 @@ const MAX_ENGINE_FACTOR: u64 = 16;
 pub struct Roster {
     /// The loggers.
     pub loggers: Vec<NodeId>,
-    /// The engines. The first one becomes the first hot engine, unless another one shares a process with the leading sequencer.
+    /// The engines. The first one becomes the first hot engine, unless another one shares a process with the
+    /// leading sequencer.
     pub engines: Vec<NodeId>,
     /// The sequencers.
     pub sequencers: Vec<NodeId>,
@@ -73,11 +84,12 @@ struct LeaderProgress {
     /// The last time at which frames were committed, or none were waiting.
     last_progress: Nanos,
     heartbeat: Option<LeaderHeartbeat>,
-    /// Its process has ended, so no timeout is waited for.
+    /// Whether the leader's process is known to have exited, so that failover need not wait for a timeout.
     has_exited: bool,
 }
 
-/// A process that was replaced since it seemed to have failed. If it turns out to work, that was a false alarm.
+/// A process that was replaced on suspicion of failure. If it turns out to be alive, the suspicion was a
+/// false alarm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct ReplacedProcess {
     node: NodeId,
@@ -99,8 +111,8 @@ impl FailureDetector {
         Self { timeout: SuspicionTimeout::new(failover, longest), replaced: None }
     }
 
-    /// Handles a heartbeat of a node that knows this epoch or term. If the node was replaced and knows of its
-    /// replacement, it is alive, and the replacement was a false alarm.
+    /// Checks a heartbeat for evidence of a false alarm. `known` is the latest epoch or term that the sender
+    /// knows. A replaced process that has learned of its own replacement was evidently still alive.
     fn handle_heartbeat(&mut self, now: Nanos, node: NodeId, token: u64, known: u32) {
         let is_alive = |replaced: &mut ReplacedProcess| {
             (replaced.node, replaced.token) == (node, token) && known >= replaced.since
@@ -110,7 +122,7 @@ impl FailureDetector {
         }
     }
 
-    /// Whether a node has failed whose last heartbeat arrived at this time.
+    /// Whether a node whose last heartbeat arrived at `last` has timed out.
     fn has_failed(&self, now: Nanos, last: Nanos) -> bool {
         now.since(last) >= self.timeout.at(last)
     }
@@ -128,14 +140,14 @@ impl FailureDetector {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Supervisor {
     roster: Roster,
-    /// The sequencers that would fail together with this supervisor.
+    /// The sequencers on this supervisor's host, which a host failure would take down with it.
     local_sequencers: Vec<NodeId>,
-    /// Each sequencer that shares a process with an engine, and that engine.
+    /// The (sequencer, engine) pairs that share a process.
     colocated: Vec<(NodeId, NodeId)>,
     timeouts: SupervisorTimeouts,
     control: ControlState,
     heartbeats: BTreeMap<NodeId, LastHeartbeat>,
-    /// Whether it hears a majority of the loggers, and since when that is so.
+    /// Whether heartbeats are arriving from a majority of the loggers, and when that last changed.
     hearing: Option<(bool, Nanos)>,
     acknowledged: BTreeMap<NodeId, Acknowledged>,
     /// The number of the frame that marks a restore, if this control log began with one.
@@ -145,15 +157,16 @@ pub struct Supervisor {
     committed: Seq,
     sequencer_detector: FailureDetector,
     engine_detector: FailureDetector,
-    /// Since when an engine is ready, while none was ever hot.
+    /// When an engine first became ready. Tracked only until the first hot engine is appointed.
     engine_ready_since: Option<Nanos>,
     /// When the hot engine changed last.
     hot_engine_since: Nanos,
     /// When the hot engine last reported that it is ready.
     hot_engine_ready_at: Nanos,
-    /// Since when engines know a higher term than the recorded one.
+    /// When engines began reporting a term higher than the one in the control log.
     overtaken_since: Option<Nanos>,
-    /// The position of the hot engine, and since when another engine is ahead of it.
+    /// The sequence number at which the hot engine is stuck while another engine is ahead, and when that
+    /// began.
     lagging_since: Option<(Seq, Nanos)>,
     /// The highest takeover that an engine announced. It may not be recorded yet.
     takeover: Option<HotEngine>,
@@ -161,11 +174,11 @@ pub struct Supervisor {
     highest_promised: Epoch,
     /// The highest incarnation of each gateway in the log, as the leader has reported it.
     used_incarnations: Option<BTreeMap<NodeId, Incarnation>>,
-    /// Since when an epoch is known to be open.
+    /// When this supervisor first saw a leader report an open epoch.
     open_since: Option<Nanos>,
-    /// For each learner, the end of the stream at its first heartbeat.
+    /// Each learner's catch-up target: the end of the log when the learner was first seen.
     learners: BTreeMap<Voter, Seq>,
-    /// While a removed logger still votes: the frame that a majority of the others must hold.
+    /// The frame that a majority of the remaining voters must hold before a removed logger is demoted.
     demotion_after: Option<Seq>,
     /// The last proposal and its time, until it is applied.
     proposed: Option<(ControlRecord, Nanos)>,
@@ -222,26 +235,28 @@ impl Supervisor {
         }
     }
 
-    /// Names the sequencers on this supervisor's host. It grants epochs to others if it can: a host with both leaders would cost clients
-    /// an election among the supervisors on top of the failover.
+    /// Sets the sequencers that run on this supervisor's host. The supervisor prefers to grant epochs to
+    /// other sequencers: if one host ran both leaders, its failure would add a Raft election to the failover
+    /// time.
     pub fn set_local_sequencers(&mut self, sequencers: Vec<NodeId>) {
         self.local_sequencers = sequencers;
     }
 
-    /// Whether one of these has the newest epoch.
+    /// Whether the latest epoch was granted to a sequencer on this supervisor's host.
     #[must_use]
     pub fn is_beside_leading_sequencer(&self) -> bool {
         self.control.highest_grant().is_some_and(|grant| self.local_sequencers.contains(&grant.sequencer))
     }
 
-    /// Names each sequencer that shares a process with an engine, and that engine. Where it has the choice, the supervisor makes both
-    /// active: an order then takes one hop less, and clients notice the death of one host only.
+    /// Sets the (sequencer, engine) pairs that share a process. The supervisor prefers to make both members
+    /// of a pair active. That saves each order a network hop, and leaves only one host whose failure clients
+    /// notice.
     pub fn set_colocated(&mut self, sequencers_and_engines: Vec<(NodeId, NodeId)>) {
         self.colocated = sequencers_and_engines;
     }
 
-    /// Says that the cluster was restored, and that the restored logs end with the frame of this number. The first epoch then needs only a
-    /// majority of the loggers.
+    /// Records that the cluster was restored and that the restored logs end at `last`. The first epoch then
+    /// needs only a majority of the loggers instead of all of them.
     pub fn set_restored_at(&mut self, last: Option<Seq>) {
         self.restored_at = last;
     }
@@ -291,8 +306,8 @@ impl Supervisor {
         match message {
             Message::Heartbeat(heartbeat) => {
                 if heartbeat.role == Role::Logger {
-                    // A logger that was set up with the log of another site has promised nothing yet, but
-                    // holds frames of its epochs.
+                    // Also consider the epoch of the last frame. A logger seeded with another site's log has
+                    // promised nothing yet, but holds frames from that site's epochs.
                     self.highest_promised =
                         self.highest_promised.max(heartbeat.epoch).max(heartbeat.position.epoch);
                     self.check_for_rollback(now, from, heartbeat);
@@ -367,7 +382,8 @@ impl Supervisor {
         Some(record)
     }
 
-    /// These decisions rest on which engines are present, which a deaf supervisor does not know.
+    /// Proposes the next decision about engines. A supervisor that is cut off from the loggers' heartbeats
+    /// proposes nothing, because it cannot tell which engines are alive.
     fn decide_about_engines(&mut self, now: Nanos) -> Option<ControlRecord> {
         if self.is_deaf(now) {
             return None;
@@ -387,7 +403,8 @@ impl Supervisor {
             self.announcements.clear();
             self.announcements.extend(self.control.highest_grant().cloned().map(Message::Granted));
             self.announcements.extend(self.control.hot_engine().map(Message::HotEngine));
-            // Only the leader polls for proposals, just before it announces.
+            // `polled_at == now` identifies the Raft leader: only the leader calls `poll_proposal`, just
+            // before announcing.
             let loss = self.quorum_loss().filter(|_| self.polled_at == now);
             self.announcements.extend(loss.cloned().map(Message::QuorumLost));
             self.announcements.extend(self.quarantine_announcement());
@@ -405,7 +422,8 @@ impl Supervisor {
         self.announcements.pop_front()
     }
 
-    /// When to poll again if no message arrives: missing heartbeats must be noticed, too.
+    /// When to poll again if no message arrives: at the next announcement, or when the sequencer would time
+    /// out.
     #[must_use]
     pub fn next_deadline(&self, leads: bool) -> Nanos {
         let failure = self.leader.filter(|_| leads).map(|leader| {

@@ -1,30 +1,30 @@
-//! The failover timeout of the active node of a role. It increases if slow nodes are replaced again and
-//! again. No I/O.
+//! An adaptive failover timeout for the leading sequencer or hot engine. It backs off when nodes that are
+//! merely slow keep being replaced. This module does no I/O.
 
 use wire::Nanos;
 
-/// This many false alarms shortly after each other change nothing: a short overload must not delay the next
-/// real failover.
+/// The number of recent false alarms tolerated before the timeout grows. A brief overload must not delay the
+/// next real failover.
 const IGNORED_ALARMS: u32 = 3;
-/// A false alarm is forgotten after this time without another one.
+/// The initial decay period. The false alarm count drops by one for each period without a new alarm.
 const MIN_MEMORY: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// The time doubles, up to this one, whenever the next false alarm shows that the last one was forgotten too
+/// The maximum decay period. The period doubles whenever a new false alarm shows that the count decayed too
 /// soon.
 const MAX_MEMORY: Nanos = Nanos(160 * Nanos::SECOND.0);
-/// After this many times the current time without a false alarm, everything is reset.
+/// The decay period resets to its minimum once the alarm count has been zero for this many periods.
 const CALM_FACTOR: u32 = 4;
 
-/// The time without heartbeats after which an active node has failed.
+/// How long an active node may go without a heartbeat before it is considered failed.
 ///
-/// It is a false alarm if a node is replaced and turns out to be alive. On an overloaded machine that can
-/// happen several times a second, and each time clients are interrupted. So the timeout doubles with each
-/// false alarm after the first few, and decreases again as they are forgotten. Crashed processes cause no
-/// false alarms.
+/// A *false alarm* is the replacement of a node that turns out to be alive. On an overloaded machine that can
+/// happen several times a second, interrupting clients each time. The timeout therefore doubles with each
+/// false alarm after the first few, and shrinks again as the alarms expire. Real crashes cause no false
+/// alarms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SuspicionTimeout {
     shortest: Nanos,
     longest: Nanos,
-    /// The number of false alarms that counted at the time of the last one.
+    /// The false alarm count as of `last`, before any decay.
     alarms: u32,
     /// The time of the last false alarm.
     last: Nanos,
@@ -39,7 +39,7 @@ impl SuspicionTimeout {
         Self { shortest, longest, alarms: 0, last: Nanos(0), memory: MIN_MEMORY }
     }
 
-    /// The number of false alarms that still count.
+    /// The false alarm count at `now`, after decay.
     fn remembered(&self, now: Nanos) -> u32 {
         let forgotten = now.since(self.last).0 / self.memory.0;
         self.alarms.saturating_sub(u32::try_from(forgotten).unwrap_or(u32::MAX))

@@ -9,7 +9,7 @@ use std::fmt::{self, Display};
 use wire::command::{CommitStart, OperatorAction, Presence, SnapshotReason};
 use wire::{AnyCommand, Command, Event, ExtraCommand, Frame, OPERATORS, Position};
 
-/// Shows what a closure writes.
+/// Implements `Display` by calling a closure.
 pub struct FormatWith<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result>(pub F);
 
 impl<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result> Display for FormatWith<F> {
@@ -18,7 +18,7 @@ impl<F: Fn(&mut fmt::Formatter<'_>) -> fmt::Result> Display for FormatWith<F> {
     }
 }
 
-/// A frame's line, without the line's end.
+/// Formats a frame as one line, without a trailing newline.
 #[must_use]
 pub fn frame_line(schema: &dyn Schema, bytes: &[u8]) -> String {
     match Frame::read(bytes) {
@@ -47,7 +47,7 @@ fn frame_header(f: &mut fmt::Formatter<'_>, frame: &Frame<'_>) -> fmt::Result {
     write!(f, "number {number}: ")
 }
 
-/// An event's line, without the line's end.
+/// Formats an event as one line, without a trailing newline.
 #[must_use]
 pub fn event_line(schema: &dyn Schema, bytes: &[u8]) -> String {
     match Event::read(bytes) {
@@ -80,7 +80,7 @@ fn event_header(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Result {
     f.write_str(": ")
 }
 
-/// Who has given a command, and why, to follow its text.
+/// Formats the operator's name and reason as a suffix for a command's description.
 #[must_use]
 pub fn operator(act: OperatorAction) -> impl Display {
     FormatWith(move |f| write!(f, ", by {:?}: {:?}", act.by, act.why))

@@ -13,7 +13,7 @@ const WARNING_INTERVAL: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// Why the open dispute cannot be settled yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum DisputeBlocker {
-    /// These engines are present and have not reported the result of their replay.
+    /// These live engines have not yet reported the result of their replay.
     AwaitingFindings(Vec<NodeId>),
     /// The replays of the same log had different results, so they prove nothing. An operator must stop one of
     /// the engines; then the other one's result counts.
@@ -31,12 +31,12 @@ pub(super) struct DisputeState {
     since: Nanos,
     /// The time of the next warning about the open dispute.
     warn_at: Nanos,
-    /// Whether a warning about contradicting results was given.
+    /// Whether the operator has already been warned about conflicting replay results.
     conflict_reported: bool,
 }
 
 impl DisputeState {
-    /// Handles that a dispute was opened or settled: earlier results no longer matter.
+    /// Discards the replay results and restarts the warning timer when a dispute is opened or settled.
     pub(super) fn reset(&mut self, now: Nanos) {
         self.findings.clear();
         self.since = now;
@@ -67,7 +67,7 @@ impl Supervisor {
         (disputes.number > 0).then(|| Message::Disputes(disputes.clone()))
     }
 
-    /// Opens a reported dispute if none is open and both processes are present.
+    /// Proposes opening a reported dispute, provided that none is open and both processes are alive.
     pub(super) fn open_dispute(&self, now: Nanos) -> Option<ControlRecord> {
         let Disputes { number, open: None, .. } = self.control.disputes() else { return None };
         let fresh = |at: Nanos| now.since(at) < self.timeouts.failover;
@@ -80,7 +80,7 @@ impl Supervisor {
         Some(ControlRecord::Dispute { number: number + 1, dispute })
     }
 
-    /// Whether this process is present and not fenced.
+    /// Whether the engine process is alive and not fenced.
     fn is_disputable(&self, now: Nanos, process: &DisputedDigest) -> bool {
         let here =
             self.heartbeat_of(now, process.engine).is_some_and(|heartbeat| heartbeat.token == process.token);
@@ -100,8 +100,8 @@ impl Supervisor {
         self.decide_dispute(now)?.err()
     }
 
-    /// The warning that is due for the operator. The first one about contradicting results comes at once, the
-    /// first one about a dispute that stays open after a while. Both are repeated every few seconds.
+    /// Returns a warning for the operator if one is due. Conflicting replay results are reported immediately,
+    /// and any other open dispute after `WARNING_INTERVAL`. Both warnings repeat at that interval.
     pub fn poll_dispute_warning(&mut self, now: Nanos) -> Option<DisputeBlocker> {
         let why = self.dispute_blocker(now)?;
         let news = matches!(why, DisputeBlocker::ConflictingFindings(_))
@@ -113,9 +113,9 @@ impl Supervisor {
         Some(why)
     }
 
-    /// The wrong processes of the open dispute. Only the results of present processes decide, so that an
-    /// operator can exclude an engine by stopping it. But a process that seems to have failed is fenced, too,
-    /// if its digest is wrong: it might return.
+    /// Decides which processes of the open dispute to fence. Only the replays of live processes count, so an
+    /// operator can exclude an engine by stopping it. A process that appears dead is still fenced if its
+    /// digest is wrong, because it might come back.
     fn decide_dispute(&self, now: Nanos) -> Option<Result<Vec<FencedEngine>, DisputeBlocker>> {
         let Disputes { number, open: Some(open), .. } = self.control.disputes() else { return None };
         let here =
@@ -149,7 +149,8 @@ impl Supervisor {
         }
     }
 
-    /// Fences this process. It reports itself from where on it was wrong, if it knows.
+    /// Builds the fencing entry for a wrong process, using the divergence point from its own replay if it
+    /// reported one.
     fn fence(&self, number: u64, open: &Dispute, process: &DisputedDigest) -> FencedEngine {
         let own = self.disputes.findings.get(&process.engine).map(|finding| finding.differs);
         let differs = own

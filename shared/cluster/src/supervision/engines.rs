@@ -1,4 +1,4 @@
-//! Engines: names the hot one, its successor, and the one that writes snapshots.
+//! Appoints the hot engine, its successor and the snapshot writer.
 
 use super::Supervisor;
 use crate::control_log::{ChangeReason, ControlRecord};
@@ -6,12 +6,12 @@ use crate::message::HotEngine;
 use wire::{Nanos, NodeId, Seq, Term};
 
 impl Supervisor {
-    /// Names another hot engine if there is none, or if the current one must be replaced.
+    /// Proposes a new hot engine if there is none, or if the current one must be replaced.
     pub(super) fn name_hot_engine(&self, now: Nanos) -> Option<ControlRecord> {
         let (why, failed) = match self.control.hot_engine() {
             None if self.awaits_first_choice(now) => return None,
             None => (ChangeReason::First, None),
-            // Each of its events is wrong, so it is replaced without any delay.
+            // A fenced engine's events cannot be trusted, so replace it immediately.
             Some(hot) if self.control.is_fenced(hot.engine, hot.token) => {
                 (ChangeReason::Diverged, Some((hot.engine, hot.token)))
             }
@@ -43,28 +43,29 @@ impl Supervisor {
         self.control.highest_grant().is_some_and(|grant| self.colocated.contains(&(grant.sequencer, engine)))
     }
 
-    /// Whether the engine that should be the first hot one is not ready, and still has time. Engines that start together get ready in
-    /// any order.
+    /// Whether to keep waiting for the preferred engine before appointing the first hot engine. Engines that
+    /// start together become ready in any order, so the preferred one gets a grace period of one failover
+    /// timeout.
     fn awaits_first_choice(&self, now: Nanos) -> bool {
         let choice = self.roster.engines.iter().min_by_key(|node| !self.is_with_leading_sequencer(**node));
         choice.is_some_and(|node| self.available_process(now, *node).is_none())
             && self.engine_ready_since.is_some_and(|since| now.since(since) < self.timeouts.failover)
     }
 
-    /// Since when an engine is ready, while none was ever hot.
+    /// When an engine first became ready. Returns `None` if none is ready or a hot engine has been appointed.
     pub(super) fn engine_ready_since(&self, now: Nanos) -> Option<Nanos> {
         let is_ready = |node: &NodeId| self.available_process(now, *node).is_some();
         (self.control.hot_engine().is_none() && self.roster.engines.iter().any(is_ready))
             .then(|| self.engine_ready_since.unwrap_or(now))
     }
 
-    /// The highest term that a present engine knows.
+    /// The highest term that any live engine reports.
     pub(super) fn highest_known_term(&self, now: Nanos) -> Term {
         let engines = self.roster.engines.iter().filter_map(|node| self.heartbeat_of(now, *node));
         engines.map(|heartbeat| heartbeat.term).max().unwrap_or_default()
     }
 
-    /// The process of an engine that is present, ready and not fenced.
+    /// The engine's process token, if the engine is alive, ready and not fenced.
     fn available_process(&self, now: Nanos, node: NodeId) -> Option<u64> {
         let heartbeat = self.heartbeat_of(now, node)?;
         (heartbeat.ready && !self.control.is_fenced(node, heartbeat.token)).then_some(heartbeat.token)
@@ -77,7 +78,7 @@ impl Supervisor {
         Some(ControlRecord::HotEngine { after: known.term, hot, why: ChangeReason::TookOver })
     }
 
-    /// Names other engines behind the hot one if the named ones have changed.
+    /// Proposes a new successor and snapshot writer if the best choice differs from the recorded one.
     pub(super) fn name_standbys(&self, now: Nanos) -> Option<ControlRecord> {
         let hot = self.control.hot_engine()?;
         let (successor, snapshot_writer) = self.standbys(now, hot.engine, hot.successor);
@@ -101,8 +102,8 @@ impl Supervisor {
         (successor, other.or(successor).or(Some(hot).filter(|_| !wrong)))
     }
 
-    /// The position of the hot engine if another one is ahead of it, and since when it has not moved from
-    /// there.
+    /// If another ready engine is ahead of the hot engine, returns the hot engine's sequence number and the
+    /// time since which it has been stuck there.
     pub(super) fn lagging_since(&self, now: Nanos) -> Option<(Seq, Nanos)> {
         let hot = self.control.hot_engine()?.engine;
         let position = |node| self.heartbeat_of(now, node).map(|heartbeat| heartbeat.position.seq);
@@ -124,12 +125,14 @@ impl Supervisor {
             None => Some(ChangeReason::Silent),
             Some(heartbeat) if heartbeat.token != hot.token => Some(ChangeReason::Restarted),
             Some(heartbeat) if !heartbeat.ready => {
-                // An engine that stops asks to be replaced like this, so only false alarms may delay it.
+                // An engine that is shutting down reports not ready in order to be replaced. Skip the base
+                // timeout, and wait only for the backoff added by false alarms.
                 let delay = patience.since(self.timeouts.failover);
                 let ready_at = self.hot_engine_ready_at.max(self.hot_engine_since);
                 (now.since(ready_at) >= delay).then_some(ChangeReason::Stalled)
             }
-            // An engine that receives nothing considers itself up to date and reports that it is ready.
+            // An engine that receives no frames believes it is caught up and reports ready. Only its lag
+            // behind another engine reveals the stall.
             Some(_) if self.lagging_since.is_some_and(|(_, since)| now.since(since) >= patience) => {
                 Some(ChangeReason::Stalled)
             }

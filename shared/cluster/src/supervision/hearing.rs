@@ -1,26 +1,28 @@
-//! Whether a supervisor receives the loggers' heartbeats. One that does not takes every other host for dead, so it must not choose among
-//! the nodes that it still hears.
+//! Detects a *deaf* supervisor: one that does not receive heartbeats from a majority of the loggers. Healthy
+//! hosts look dead to such a supervisor, so it must not fail over to the few nodes that it can still reach.
 
 use super::Supervisor;
 use crate::planted::{Fault, planted};
 use wire::{Nanos, NodeId};
 
-/// How many of the voting loggers a supervisor hears.
+/// Whether a supervisor receives heartbeats from a majority of the voting loggers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub enum Hearing {
-    /// A majority, for at least the failover timeout.
+    /// A majority has been reachable for at least the failover timeout.
     Majority,
-    /// That is changing, or the supervisor has just started.
+    /// Reachability changed within the last failover timeout, or the supervisor has just started.
     #[default]
     Uncertain,
-    /// No majority, for at least the failover timeout.
+    /// No majority has been reachable for at least the failover timeout.
     Minority,
 }
 
 impl Supervisor {
-    /// Whether a majority of the voters was heard lately; before the first epoch, of the configured loggers.
+    /// Whether a majority of the voters has sent a recent heartbeat. Before the first epoch, the configured
+    /// loggers stand in for the voters.
     ///
-    /// The limit is half the failover timeout, so a supervisor that becomes deaf notices that before it takes any node for dead.
+    /// "Recent" means half the failover timeout, so a supervisor notices that it is cut off before it
+    /// declares any node dead.
     pub(super) fn hears_majority(&self, now: Nanos) -> bool {
         let is_heard = |node: &NodeId| {
             self.heartbeats.get(node).is_some_and(|last| now.since(last.at).0 <= self.timeouts.failover.0 / 2)
@@ -33,14 +35,16 @@ impl Supervisor {
         voters.iter().map(|voter| voter.node).filter(is_heard).count() >= voters.majority()
     }
 
-    /// Whether there are voters, and it hears too few of them to judge other nodes.
+    /// Whether this supervisor receives heartbeats from too few voters to judge the liveness of other nodes.
+    /// Always false before the first epoch starts.
     pub(super) fn is_deaf(&self, now: Nanos) -> bool {
         !self.control.current_voters().is_empty()
             && !self.hears_majority(now)
             && !planted(Fault::LeadWhileDeaf)
     }
 
-    /// What this supervisor hears, and for how long that has been so. Every supervisor calls this in each cycle.
+    /// Returns whether a majority of the loggers is reachable, and the time since that last changed. Every
+    /// supervisor calls this once per duty cycle.
     pub fn poll_hearing(&mut self, now: Nanos) -> (Hearing, Nanos) {
         let hears = self.hears_majority(now) || planted(Fault::LeadWhileDeaf);
         let unchanged = self.hearing.filter(|(before, _)| *before == hears);

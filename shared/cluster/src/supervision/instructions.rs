@@ -1,4 +1,5 @@
-//! Operators' instructions: refuses impossible ones, records each other one once, and announces the result.
+//! Handles operators' instructions: rejects invalid ones, records each valid one exactly once, and announces
+//! the outcome.
 
 use super::{Roster, Supervisor};
 use crate::clocks::ClockOffset;
@@ -10,13 +11,14 @@ use crate::quarantine::Quarantine;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::{Nanos, NodeId, Seq};
 
-/// An instruction is considered for this many failover timeouts after its last arrival: the operator's
-/// console repeats it.
+/// A pending instruction is dropped this many failover timeouts after it last arrived. The operator's console
+/// keeps resending it while it waits.
 const REQUEST_VALIDITY: u64 = 4;
-/// The maximum number of instructions that are considered at a time. Urgent ones have as many places again.
+/// The maximum number of pending instructions. Urgent ones are admitted up to twice this limit.
 const MAX_RECEIVED: usize = 64;
 
-/// Each announcement repeats the answers to at most so many.
+/// Already accepted instructions are evicted once the table reaches this size, which limits the responses
+/// that each announcement repeats.
 const MAX_ANSWERED: usize = 16;
 
 /// An instruction with the times of its first and last arrival.
@@ -26,18 +28,18 @@ struct Received {
     is_urgent: bool,
     first: Nanos,
     last: Nanos,
-    /// The last committed frame at its first arrival.
+    /// The commit index when the instruction first arrived.
     committed: Seq,
 }
 
-/// The instructions that are being considered.
+/// Recently received instructions that await a decision, or whose response is still being repeated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct PendingInstructions {
     /// The instructions by their ids.
     received: BTreeMap<u64, Received>,
-    /// The number of the last committed command of operators.
+    /// The number of the last committed operator command.
     committed: u64,
-    /// What to add to this supervisor's clock for the time on which a majority of the hosts agrees.
+    /// The offset from this supervisor's clock to the time on which a majority of the hosts agrees.
     clock_offset: ClockOffset,
     /// When the last instruction was applied, by this supervisor's clock.
     applied_at: Nanos,
@@ -57,7 +59,8 @@ impl Supervisor {
                 self.instructions
                     .received
                     .retain(|_, received| now.since(received.last) < Nanos(failover * REQUEST_VALIDITY));
-                // Those that are recorded are kept only for their answer, and a repetition gets that again.
+                // Accepted instructions are kept only to repeat their response. Evicting them is safe,
+                // because a resent instruction gets its response again.
                 if self.instructions.received.len() >= MAX_ANSWERED {
                     let operators = self.control.operators();
                     self.instructions.received.retain(|id, _| operators.accepted(*id).is_none());
@@ -70,14 +73,15 @@ impl Supervisor {
                         known.map_or((now, self.committed), |known| (known.first, known.committed));
                     let received = Received { instruction, is_urgent, first, last: now, committed };
                     self.instructions.received.insert(received.instruction.id, received);
-                    // The operator's console waits for the response.
+                    // Announce immediately, because the operator's console is waiting for the response.
                     self.announce_at = now;
                 }
             }
         }
     }
 
-    /// Sets what to add to this supervisor's clock for the time on which a majority of the hosts agrees. Instructions expire by that.
+    /// Sets the offset from this supervisor's clock to the time on which a majority of the hosts agrees.
+    /// Instruction expiry is checked against that time.
     pub fn set_clock_offset(&mut self, offset: ClockOffset) {
         self.instructions.clock_offset = offset;
     }
@@ -86,7 +90,8 @@ impl Supervisor {
         self.instructions.applied_at = now;
     }
 
-    /// The time for a record of an instruction. It never goes back: if wrong clocks have taken it ahead, it advances from there.
+    /// The acceptance time to record for an instruction. The control log's time never goes backwards, so if
+    /// wrong clocks have pushed it into the future, it keeps advancing from there.
     fn record_time(&self, now: Nanos) -> Nanos {
         let (time, latest) =
             (self.instructions.clock_offset.add_to(now), self.control.operators().latest_time());
@@ -96,13 +101,13 @@ impl Supervisor {
         latest.saturating_add(now.since(self.instructions.applied_at))
     }
 
-    /// Handles the number of the last committed command of operators.
+    /// Records the number of the last committed operator command, as reported by the leading sequencer.
     pub(super) fn handle_committed_commands(&mut self, number: u64) {
         self.instructions.committed = number;
     }
 
-    /// The instructions that are not recorded yet: the urgent ones, then the oldest. In the order of their random ids, one with a high id
-    /// could expire while others keep arriving.
+    /// The instructions not yet in the control log: urgent ones first, then oldest first. Iterating in the
+    /// order of their random ids could starve one with a high id until it expires.
     fn open_instructions(&self, now: Nanos) -> impl Iterator<Item = &Instruction> {
         let fresh = Nanos(self.timeouts.failover.0 * REQUEST_VALIDITY);
         let is_open = |received: &&Received| {
@@ -114,9 +119,10 @@ impl Supervisor {
         open.into_iter().map(|received| &received.instruction)
     }
 
-    /// Accepts the next instruction that is possible.
+    /// Proposes the first pending instruction that can be accepted now.
     pub(super) fn accept_instruction(&self, now: Nanos) -> Option<ControlRecord> {
-        // Only the leader knows which numbers a restored log has used.
+        // After a restore, only the leading sequencer knows which operator command numbers the log has used.
+        // Wait for its heartbeat before assigning one.
         let knows_numbers = self.control.operators().last_command() > 0
             || self.control.epoch().0 <= 1
             || self.leader_heartbeat().is_some_and(|leading| leading.open);
@@ -124,7 +130,8 @@ impl Supervisor {
         let instruction = self.open_instructions(now).find(|instruction| {
             let is_command = matches!(instruction.request, OperatorRequest::Command(_));
             let refusal = self.refusal(now, instruction);
-            // Shorter commands must not keep taking the room that an earlier one waits for.
+            // Once a command is waiting for capacity, hold back later ones, so that shorter commands cannot
+            // starve it.
             may_add_command &= refusal != Some(InstructionRefusal::TooManyPending);
             (may_add_command || !is_command) && refusal.is_none()
         })?;
@@ -145,7 +152,7 @@ impl Supervisor {
         Some(ControlRecord::Instruction(AcceptedInstruction { id, until, at, by, why, effect }))
     }
 
-    /// Why an instruction is refused, if it is.
+    /// The reason to reject an instruction, or `None` if it is acceptable.
     fn refusal(&self, now: Nanos, instruction: &Instruction) -> Option<InstructionRefusal> {
         let named = |nodes: &[NodeId], node| nodes.contains(&node);
         match &instruction.request {
@@ -181,7 +188,8 @@ impl Supervisor {
         }
     }
 
-    /// Why a logger or supervisor cannot lose its vote now. It need not be in the configuration any more.
+    /// The reason why `node` cannot be removed from voting now, if any. The node may already be gone from the
+    /// configuration.
     fn removal_refusal(&self, now: Nanos, id: u64, node: NodeId) -> Option<InstructionRefusal> {
         let Roster { sequencers, engines, gateways, .. } = &self.roster;
         if [sequencers, engines, gateways].iter().any(|nodes| nodes.contains(&node)) {
@@ -209,7 +217,8 @@ impl Supervisor {
         if leads {
             let refused = self.open_instructions(now).filter_map(|instruction| {
                 let why = self.refusal(now, instruction)?;
-                // The loggers' heartbeats show only a moment later that they hold what was committed.
+                // Delay a `VoteNeeded` rejection. Heartbeats lag slightly behind the commit index, so the
+                // other loggers may yet turn out to be caught up.
                 let age = now.since(self.instructions.received.get(&instruction.id)?.first);
                 let is_early =
                     matches!(why, InstructionRefusal::VoteNeeded(_)) && age.0 < 2 * self.timeouts.failover.0;
@@ -220,8 +229,8 @@ impl Supervisor {
         messages
     }
 
-    /// The preference for the lead of a role, the lowest first: the promoted node, then the others, then the
-    /// drained ones.
+    /// Ranks a node as a candidate for leader or hot engine; lower is better. The promoted node gets 0, a
+    /// drained node 2, and any other node 1.
     pub(super) fn preference(&self, now: Nanos, node: NodeId) -> u8 {
         let operators = self.control.operators();
         match operators.promoted(self.record_time(now)) == Some(node) {

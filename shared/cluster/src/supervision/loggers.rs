@@ -1,4 +1,4 @@
-//! Loggers: issues their incarnations, makes learners voters, and takes the votes of removed ones.
+//! Manages logger membership: issues incarnations, promotes learners to voters, and demotes removed loggers.
 
 use super::Supervisor;
 use crate::control_log::ControlRecord;
@@ -6,11 +6,12 @@ use crate::electorate::Voter;
 use crate::message::NodeHeartbeat;
 use wire::{Incarnation, Nanos, NodeId, Seq};
 
-/// The failover timeouts for which a leader's report of used incarnations is awaited.
+/// How many failover timeouts to wait for the leading sequencer's `UsedIncarnations` report.
 const REPORT_TIMEOUT: u64 = 8;
 
 impl Supervisor {
-    /// Issues an incarnation to a process that has none, or one that cannot be trusted.
+    /// Proposes a new incarnation for a logger or gateway that has none, or for a logger whose current one
+    /// cannot be trusted.
     pub(super) fn issue_incarnation(&self, now: Nanos) -> Option<ControlRecord> {
         let loggers = self.roster.loggers.iter().map(|node| (*node, true));
         let gateways = self.roster.gateways.iter().map(|node| (*node, false));
@@ -27,12 +28,14 @@ impl Supervisor {
         })
     }
 
-    /// The highest incarnation of a gateway that the log may have and this control log has not issued; `None` while that is not known.
+    /// The value that a gateway's new incarnation must exceed, because the log may contain incarnations that
+    /// this control log did not issue. Returns `None` while that value is unknown.
     fn used_incarnation(&self, now: Nanos, gateway: NodeId) -> Option<Incarnation> {
         if let Some(used) = &self.used_incarnations {
             return Some(used.get(&gateway).copied().unwrap_or_default());
         }
-        // A first epoch is granted over empty logs only. A leader of an earlier release reports nothing.
+        // No report is needed in epoch 1, which only starts from empty logs. A leader on an older release
+        // never reports, so the wait also has a timeout.
         let is_known = self.control.issued_incarnation(gateway).is_some()
             || self.control.epoch().0 == 1
             || self
@@ -41,12 +44,12 @@ impl Supervisor {
         is_known.then_some(Incarnation(0))
     }
 
-    /// Whether a logger has an incarnation that was replaced by a later one, and its vote is not needed. Then
-    /// it can give the incarnation up for a new one. This happens if another log was begun while the logger's
-    /// disk was not mounted.
+    /// Whether a logger runs a superseded incarnation and can safely be issued a new one. This happens when
+    /// the logger was once started without its disk mounted, and later returns with the original disk.
     ///
-    /// Its vote is not needed if the others have a majority, or if so many votes are lost for good that all
-    /// the rest have none: then an operator decides, and must see this logger among those that are left.
+    /// The old incarnation's vote must be dispensable. It is if the other voters form a majority. It also is
+    /// if so many votes are permanently lost that no majority is possible: an operator then decides how to
+    /// recover, and must see this logger among the survivors.
     fn is_outdated(&self, now: Nanos, node: NodeId, heartbeat: NodeHeartbeat) -> bool {
         let voters = self.control.current_voters();
         let replaced = self
@@ -62,7 +65,8 @@ impl Supervisor {
         others >= voters.majority() || left < voters.majority()
     }
 
-    /// Whether a logger has its incarnation from an earlier control log, and was absent when this one began.
+    /// Whether a logger's incarnation was issued by an earlier control log, and the logger was absent when
+    /// the current control log was created.
     fn is_foreign(&self, node: NodeId) -> bool {
         let (current, next) = (self.control.current_voters(), self.control.next_voters());
         !current.is_empty()
@@ -70,7 +74,8 @@ impl Supervisor {
             && current.incarnation_of(node).or(next.incarnation_of(node)).is_none()
     }
 
-    /// Whether this incarnation of a logger is present, with all that it has acknowledged.
+    /// Whether this logger incarnation is sending heartbeats and is not suspected of having lost acknowledged
+    /// frames.
     pub(super) fn is_present(&self, now: Nanos, voter: Voter) -> bool {
         self.heartbeat_of(now, voter.node).is_some_and(|heartbeat| heartbeat.incarnation == voter.incarnation)
             && self.suspected_since(voter.node).is_none()
@@ -83,14 +88,14 @@ impl Supervisor {
             .is_some_and(|issued| issued.incarnation > voter.incarnation)
     }
 
-    /// The incarnation of a logger, if it is present and has one.
+    /// The logger's voter identity, if it is sending heartbeats and has an incarnation.
     pub(super) fn present_logger(&self, now: Nanos, node: NodeId) -> Option<Voter> {
         let incarnation = self.heartbeat_of(now, node)?.incarnation;
         (incarnation != Incarnation(0)).then_some(Voter { node, incarnation })
     }
 
-    /// Makes a learner a voter that holds the epoch's start and all frames that existed at its first
-    /// heartbeat.
+    /// Proposes promoting a learner to voter once it holds the epoch's `EpochStart` and every frame that
+    /// existed when the learner was first seen.
     pub(super) fn promote_learner(&mut self, now: Nanos) -> Option<ControlRecord> {
         let grant = self.control.highest_grant()?;
         let leading = self.leader?.heartbeat.filter(|heartbeat| heartbeat.open && grant.started)?;
@@ -114,7 +119,7 @@ impl Supervisor {
         None
     }
 
-    /// Takes the vote of one logger that an operator has removed, from the next epoch on.
+    /// Proposes revoking the vote of one logger that an operator has removed, effective from the next epoch.
     pub(super) fn demote_removed_logger(&mut self, now: Nanos) -> Option<ControlRecord> {
         let grant = self.control.highest_grant()?;
         let is_stable = grant.started && self.control.next_voters() == self.control.current_voters();
@@ -128,7 +133,7 @@ impl Supervisor {
         self.others_hold(now, voter.node, upto).then_some(ControlRecord::Demote { voter, epoch: grant.epoch })
     }
 
-    /// Whether a majority of the voters that remain without this one is present, and holds the history up to this frame.
+    /// Whether a majority of the voters other than `node` is alive and holds the log up to `upto`.
     pub(super) fn others_hold(&self, now: Nanos, node: NodeId, upto: Seq) -> bool {
         let others = || self.control.current_voters().iter().filter(|voter| voter.node != node);
         let holds = |voter: &Voter| {

@@ -7,14 +7,15 @@ use crate::quarantine::{MAX_QUARANTINED, Quarantine, QuarantineRefusal, StoppedE
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId, Position};
 
-/// A request counts for this many failover timeouts after its last arrival: the operator's console repeats
-/// it.
+/// A quarantine request expires this many failover timeouts after it last arrived. The operator's console
+/// keeps resending it while it waits.
 const REQUEST_VALIDITY: u64 = 4;
 
 /// The stopped engines and the operator's request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct QuarantineRequests {
-    /// For each engine the last stopped process, and the position of the command before which it stopped.
+    /// For each engine that has reported stopping: its process token and the position of the offending
+    /// command.
     stopped: BTreeMap<NodeId, (u64, Position)>,
     /// The last request and its time.
     request: Option<(Quarantine, Nanos)>,
@@ -44,13 +45,13 @@ impl Supervisor {
         self.refusal_reason(now, request.position).is_none().then_some(ControlRecord::Quarantine(request))
     }
 
-    /// The refusal of the requested quarantine, if something prevents it.
+    /// The rejection to announce if the requested quarantine is not allowed.
     pub(super) fn quarantine_refusal(&self, now: Nanos) -> Option<Message> {
         let Quarantine { position, .. } = self.current_request(now)?;
         Some(Message::QuarantineRefused { position, why: self.refusal_reason(now, position)? })
     }
 
-    /// The operator's request, unless it is outdated or done.
+    /// The operator's quarantine request, unless it has expired or was already applied.
     fn current_request(&self, now: Nanos) -> Option<Quarantine> {
         let (request, at) = self.quarantine_requests.request?;
         let fresh = now.since(at) < Nanos(self.timeouts.failover.0 * REQUEST_VALIDITY);
@@ -58,9 +59,9 @@ impl Supervisor {
         (fresh && !done).then_some(request)
     }
 
-    /// Why the command at this position cannot be quarantined, if it cannot. No engine may have executed it,
-    /// or the states of engines would differ for ever. And an engine must have stopped at exactly this
-    /// command, so that a typing error of the operator has no effect.
+    /// The reason to reject quarantining the command at `position`, if any. No engine may have executed the
+    /// command, or the engines would diverge permanently. Some engine must also have stopped at exactly this
+    /// command, which guards against an operator's typo.
     fn refusal_reason(&self, now: Nanos, position: Position) -> Option<QuarantineRefusal> {
         let engines = self.roster.engines.iter();
         let present: Vec<_> =
@@ -103,8 +104,8 @@ mod tests {
         Quarantine { position: position(seq), by, why: ReasonText::new(b"it panics").expect("short") }
     }
 
-    /// Sends heartbeats of these engines to the supervisor: the node, its position, and the command before
-    /// which it has stopped.
+    /// Delivers one heartbeat per engine. Each tuple is the node id, its sequence number, and the command at
+    /// which it has stopped, if any.
     fn send_heartbeats(now: Nanos, supervisor: &mut Supervisor, engines: &[(u16, u64, Option<u64>)]) {
         for (node, seq, stops) in engines {
             let token = u64::from(*node) * 10;
@@ -183,7 +184,7 @@ mod tests {
         assert_eq!(result_of(&[(2, 8, None)]), Err(QuarantineRefusal::NoEngineStopped));
         let elsewhere = QuarantineRefusal::StoppedElsewhere { engine: NodeId(2), at: position(8) };
         assert_eq!(result_of(&[(2, 7, Some(8))]), Err(elsewhere));
-        // In another history there is another command at this number.
+        // The same sequence number with a different chain hash is a different command.
         let (mut supervisor, now) = (supervisor(), Nanos(1_000));
         send_heartbeats(now, &mut supervisor, &[(2, 8, Some(9))]);
         let other = Position { chain: Chain(1), ..position(9) };

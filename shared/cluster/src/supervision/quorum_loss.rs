@@ -7,18 +7,18 @@ use crate::electorate::Voter;
 use crate::quorum_loss::{QuorumLoss, RecoveryOrder, SurvivingLogger};
 use wire::{Epoch, Nanos, NodeId};
 
-/// A recovery order counts for this many failover timeouts after its last arrival: the operator's console
-/// repeats it.
+/// A recovery order expires this many failover timeouts after it last arrived. The operator's console keeps
+/// resending it while it waits.
 const REQUEST_VALIDITY: u64 = 4;
-/// The delay of the first warning: a short loss is not reported.
+/// The delay before the first warning, so that a brief quorum loss is not reported.
 const WARNING_DELAY: Nanos = Nanos(2 * Nanos::SECOND.0);
 /// The interval of further warnings.
 const WARNING_INTERVAL: Nanos = Nanos(5 * Nanos::SECOND.0);
 
-/// The current loss of the majority, and the operator's order.
+/// Tracks an ongoing loss of the logger quorum and the operator's recovery order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct QuorumWatch {
-    /// The loss and its begin.
+    /// The ongoing quorum loss and when it began.
     loss: Option<(QuorumLoss, Nanos)>,
     /// The time of the next warning.
     warn_at: Nanos,
@@ -32,7 +32,7 @@ impl Supervisor {
         self.quorum_watch.order = Some((order.clone(), now));
     }
 
-    /// Updates the current loss of the majority. Only the leader calls this.
+    /// Re-evaluates whether the logger quorum is lost. Only the Raft leader calls this.
     pub(super) fn check_quorum(&mut self, now: Nanos) {
         let loss = self.find_quorum_loss(now);
         let since = self.quorum_watch.loss.take().map(|(_, since)| since);
@@ -42,20 +42,22 @@ impl Supervisor {
         self.quorum_watch.loss = loss.map(|loss| (loss, since.unwrap_or(now)));
     }
 
-    /// The current loss of the majority, if this supervisor is the leader.
+    /// The ongoing loss of the logger quorum, if any. Only the Raft leader tracks it.
     #[must_use]
     pub fn quorum_loss(&self) -> Option<&QuorumLoss> {
         self.quorum_watch.loss.as_ref().map(|(loss, _)| loss)
     }
 
-    /// The warning that is due for the operator: the first one after a while, then one every few seconds.
+    /// Returns a quorum loss warning if one is due: first after `WARNING_DELAY`, then every
+    /// `WARNING_INTERVAL`.
     pub fn poll_quorum_warning(&mut self, now: Nanos) -> Option<QuorumLoss> {
         let (loss, _) = self.quorum_watch.loss.as_ref().filter(|_| now >= self.quorum_watch.warn_at)?;
         self.quorum_watch.warn_at = now.saturating_add(WARNING_INTERVAL);
         Some(loss.clone())
     }
 
-    /// A loss: the sequencer must be replaced, and a majority of the voting loggers is missing.
+    /// Reports a quorum loss if the sequencer must be replaced but no majority of the voting loggers is
+    /// reachable.
     fn find_quorum_loss(&self, now: Nanos) -> Option<QuorumLoss> {
         let grant = self.control.highest_grant()?;
         let voters = self.control.current_voters();
@@ -73,8 +75,8 @@ impl Supervisor {
         Some(QuorumLoss {
             after: grant.epoch,
             voters: voters.clone(),
-            // A logger that was once started without its disk got another incarnation, and may have returned
-            // with the one that votes.
+            // A superseded voter is not lost if it is alive. Its logger may have been issued a new
+            // incarnation while its disk was missing, and then returned with the original disk.
             replaced: voters
                 .iter()
                 .filter(|voter| self.is_replaced(*voter) && !self.is_present(now, *voter))
@@ -84,8 +86,8 @@ impl Supervisor {
         })
     }
 
-    /// Carries out an operator's recovery order: first records it, then grants an epoch over its loggers once
-    /// all of them are present.
+    /// Carries out an operator's recovery order in two steps: records the order, then grants an epoch with
+    /// its loggers as voters once all of them are reachable.
     pub(super) fn recover(
         &self,
         now: Nanos,

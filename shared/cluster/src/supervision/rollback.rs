@@ -1,19 +1,22 @@
-//! Notices a logger whose disk has gone back in time, as after a snapshot of a virtual machine was put back: a new process has the
-//! incarnation of the one before, and lacks frames that it has acknowledged.
+//! Detects a logger whose disk was rolled back, for example by restoring a virtual machine snapshot. The
+//! symptom is a new process that has the same incarnation as its predecessor but lacks frames that the
+//! predecessor acknowledged.
 
 use super::Supervisor;
 use crate::message::NodeHeartbeat;
 use crate::planted::{Fault, planted};
 use wire::{Epoch, Incarnation, Nanos, NodeId, Seq};
 
-/// The most that one incarnation of a logger has acknowledged.
+/// The high-water mark of one logger incarnation's acknowledgements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Acknowledged {
     incarnation: Incarnation,
-    /// The process that reported it. Heartbeats of one process may overtake each other, so only another one can be a suspect.
+    /// The process that reported `upto`. Its own heartbeats can be reordered, so only a different process can
+    /// be suspected of a rollback.
     token: u64,
     upto: (Epoch, Seq),
-    /// A process that lacked some of it, and when that was seen first. It stays a suspect after it has caught up.
+    /// The token of a process that lacked acknowledged frames, and when that was first seen. The process
+    /// remains a suspect even after it catches up.
     suspect: Option<(u64, Nanos)>,
 }
 
@@ -29,7 +32,8 @@ impl Supervisor {
         if incarnation < known.incarnation || known.suspect.is_some_and(|(suspect, _)| suspect == token) {
             return;
         }
-        // In a later epoch a log may be truncated.
+        // A shorter log is no evidence once the logger has promised a later epoch, which may legitimately
+        // truncate it.
         let lacks_frames = promised <= known.upto.0 && (position.epoch, position.seq) < known.upto;
         if lacks_frames && token != known.token && !planted(Fault::TrustOldDisk) {
             known.suspect = Some((token, now));
@@ -38,14 +42,15 @@ impl Supervisor {
         }
     }
 
-    /// Since when the present process of this logger is known to lack what it has acknowledged.
+    /// When the logger's current process was first seen to lack acknowledged frames, if it was.
     pub(super) fn suspected_since(&self, node: NodeId) -> Option<Nanos> {
         let (known, last) = (self.acknowledged.get(&node)?, self.heartbeats.get(&node)?.heartbeat);
         let (token, since) = known.suspect?;
         ((token, known.incarnation) == (last.token, last.incarnation)).then_some(since)
     }
 
-    /// Whether this logger's disk has gone back. One heartbeat is not enough: it may be a late one of a former process.
+    /// Whether the logger's disk was rolled back. The suspect must keep sending heartbeats for half a
+    /// failover timeout, because a single heartbeat could be a delayed one from an earlier process.
     pub(super) fn has_rolled_back(&self, node: NodeId) -> bool {
         let times = self.suspected_since(node).zip(self.heartbeats.get(&node));
         times.is_some_and(|(since, last)| last.at.since(since).0 >= self.timeouts.failover.0 / 2)

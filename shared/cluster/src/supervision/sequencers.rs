@@ -12,7 +12,8 @@ use wire::{Epoch, Nanos, NodeId};
 const STALLED_AFTER: u64 = 4;
 
 impl Supervisor {
-    /// The process of this sequencer has ended. If that is wrong, it costs one needless epoch.
+    /// Records that a sequencer's process has exited, so that failover need not wait for the timeout. A false
+    /// report costs only one unnecessary epoch.
     pub fn handle_exit(&mut self, sequencer: NodeId) {
         self.heartbeats.remove(&sequencer);
         let leads = self.control.highest_grant().is_some_and(|grant| grant.sequencer == sequencer);
@@ -21,8 +22,8 @@ impl Supervisor {
         }
     }
 
-    /// Records the start of an epoch with new loggers once a majority of them holds its first frame. Until this
-    /// is recorded, no frame of the epoch is committed, and gateways release none of its events.
+    /// Records the start of an epoch with new loggers once a majority of them holds its first frame. Until
+    /// this is recorded, no frame of the epoch is committed, and gateways release none of its events.
     pub(super) fn record_start(&self) -> Option<ControlRecord> {
         let grant = self.control.highest_grant()?;
         let leading = self.leader_heartbeat()?;
@@ -83,9 +84,14 @@ impl Supervisor {
         }
     }
 
-    /// The process to which the next epoch would be granted. It prefers a ready one, then another than `failed`, then
-    /// the operator's choice, then one on another host than this supervisor, then the one in the hot engine's
-    /// process, then the one that has applied most.
+    /// Chooses the sequencer process for the next epoch. In order of importance, it prefers one that:
+    ///
+    /// 1. is ready,
+    /// 2. is not `failed`,
+    /// 3. operators have promoted, or at least not drained,
+    /// 4. is not on this supervisor's host,
+    /// 5. shares a process with the hot engine,
+    /// 6. has applied the most frames.
     fn next_sequencer(&self, now: Nanos, failed: Option<(NodeId, u64)>) -> Option<(NodeId, u64)> {
         let present = self.roster.sequencers.iter().filter_map(|node| {
             let heartbeat = self.heartbeat_of(now, *node)?;
@@ -112,7 +118,7 @@ impl Supervisor {
             .map(|(node, heartbeat)| (node, heartbeat.token))
     }
 
-    /// A grant to this process, if enough loggers are present for the epoch to begin.
+    /// Builds the grant for a sequencer process, if enough loggers are reachable for the epoch to begin.
     fn grant_to(
         &self,
         now: Nanos,
@@ -129,16 +135,17 @@ impl Supervisor {
             return (!self.is_deaf(now)).then_some(grant);
         }
         if !voters.is_empty() {
-            // The missing voters may return with all frames that they acknowledged, unless an operator
-            // accepts their loss.
+            // There is no quorum. The missing voters may still return with their acknowledged frames, so
+            // continue without them only if an operator accepts the loss.
             return self.recover(now, epoch, (sequencer, nonce));
         }
         let cold_start_voters = self.first_voters(now)?;
         Some(ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why })
     }
 
-    /// The voters of a new control log: all loggers, since any of them may have the best log. After a restore the best log is known, and
-    /// a majority that has it is enough.
+    /// The initial voters of a new control log, once enough loggers are reachable. Normally all are required,
+    /// since any of them could have the most up-to-date log. After a restore that log is known, so a majority
+    /// that includes a holder of it is enough.
     fn first_voters(&self, now: Nanos) -> Option<Vec<Voter>> {
         let loggers = &self.roster.loggers;
         let present: Vec<_> = loggers.iter().filter_map(|node| self.present_logger(now, *node)).collect();
@@ -146,7 +153,8 @@ impl Supervisor {
             let ends_there = |voter: &Voter| {
                 self.heartbeat_of(now, voter.node).is_some_and(|heartbeat| heartbeat.position.seq == last)
             };
-            // An epoch that did not start may have appended to it.
+            // An earlier epoch that failed to start may have appended to the restored log, so that no log
+            // ends at `last`. Accept that epoch's voters again.
             let is_repeated = |grant: &Grant| grant.loggers.iter().all(|voter| present.contains(&voter));
             present.iter().any(ends_there) || self.control.highest_grant().is_some_and(is_repeated)
         });

@@ -18,8 +18,8 @@ impl fmt::Display for Utc {
     }
 }
 
-/// Year, month and day of a number of days since 1970-01-01 in the Gregorian calendar. 64 bits of nanoseconds end in 2554,
-/// so that counting years up is quick enough and plain to read.
+/// Converts days since 1970-01-01 to a Gregorian year, month and day. A 64-bit nanosecond timestamp only
+/// reaches the year 2554, so a simple loop over the years is fast enough.
 fn date(mut days: u64) -> (u64, u64, u64) {
     let is_leap =
         |year: u64| year.is_multiple_of(4) && (!year.is_multiple_of(100) || year.is_multiple_of(400));

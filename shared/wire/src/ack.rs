@@ -1,4 +1,7 @@
-//! A logger's acknowledgement of the log up to a position.
+//! The acknowledgement with which a logger (a log replica) reports how much of the log it holds.
+//!
+//! Gateways and the sequencer derive the commit index from these. Acknowledgements are cumulative, so the
+//! next one makes up for a lost datagram.
 
 use crate::prelude::{self, VERSION};
 use crate::{Chain, Epoch, FrameError, Incarnation, NodeId, Position, Seq};
@@ -11,18 +14,20 @@ pub const ACK_LEN: usize = size_of::<Layout>();
 
 const _: () = assert!(ACK_LEN == 48);
 
-/// An acknowledgement. A logger sends it only once the `EpochStart` of the epoch, all frames before it, and
-/// the frame itself are in its log (and on its disk, if the cluster requires that). The position's epoch is
-/// that of the session in which it is sent: no logger acknowledges an epoch of which it holds no frame.
+/// A logger's cumulative acknowledgement of the log up to `position`.
+///
+/// The logger sends it only once its log holds the epoch's `EpochStart` and every frame up to and including
+/// `position` (on disk, if the cluster requires that). The position's epoch is that of the stream session in
+/// which it is sent: a logger never acknowledges an epoch from which it holds no frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Ack {
-    /// The cluster, by [`crate::cluster_id`].
+    /// The cluster's id, as computed by [`crate::cluster_id`].
     pub cluster: u64,
     /// The logger.
     pub logger: NodeId,
-    /// The incarnation of its log.
+    /// The incarnation of the logger's log.
     pub incarnation: Incarnation,
-    /// The last position held.
+    /// The position of the last frame that the logger holds.
     pub position: Position,
 }
 
@@ -68,7 +73,7 @@ impl Ack {
     /// Decodes exactly one acknowledgement.
     ///
     /// # Errors
-    /// The fault in the bytes, as for any message.
+    /// Fails if the length, version, checksum or kind is wrong.
     pub fn read(bytes: &[u8]) -> Result<Self, FrameError> {
         let prelude = prelude::check(bytes)?;
         if prelude.kind != ACK_KIND {

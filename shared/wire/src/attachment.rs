@@ -1,8 +1,10 @@
-//! Attachments: values of any length behind the body of a command or event, and behind its extension. Rules 6.
+//! Attachments: type-length-value fields that follow the body and extension of a command or event. Since
+//! rules version 6.
 //!
-//! A message with attachments has the version [`ATTACHED_VERSION`] and up to [`MAX_MESSAGE_LEN`] bytes; one without keeps the size and
-//! the version of earlier releases. The accessors of bodies and extensions leave attachments out, so a program that knows none reads such
-//! a message as before.
+//! They add optional or variable-length data without changing released body layouts. A message with
+//! attachments has wire version [`ATTACHED_VERSION`] and up to [`MAX_MESSAGE_LEN`] bytes; a message without
+//! them keeps the size and version of earlier releases. Body and extension accessors skip attachments, so
+//! code that is unaware of them keeps working.
 
 use crate::MAX_MESSAGE_LEN;
 #[cfg(feature = "exchange")]
@@ -10,39 +12,42 @@ pub use crate::exchange::attachments::*;
 use crate::prelude::{ATTACHED_VERSION, Prelude};
 use zerocopy::{FromBytes, Immutable, IntoBytes, TryFromBytes};
 
-/// Bytes of the kind and the length before each attachment.
+/// The size of an attachment's header: a one-byte kind and a two-byte length.
 pub(crate) const HEAD_LEN: usize = 3;
-/// Bytes of the length of all attachments, with which the message ends.
+/// The size of the trailer that ends a message and holds the total length of its attachments.
 pub const TRAILER_LEN: usize = 2;
-/// Attachments of a request whose kind is below this one come back in its events.
+/// A request's attachments are echoed in its events if their kind is below this value.
 const FIRST_NOT_RETURNED: u8 = 0x80;
-/// The most bytes of a request's attachments that come back. An event has room for them behind any body.
+/// The maximum total size of the attachments that are echoed from a request into its events. This many bytes
+/// fit after any event body.
 pub const MAX_RETURNED_LEN: usize = 4_096;
 
-/// What an attachment holds. A reader ignores kinds that it does not know.
+/// The type tag of an attachment. Readers ignore kinds that they do not know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 #[repr(u8)]
 pub enum AttachmentKind {
-    /// [`Amount`].
+    /// The cash [`Amount`] of an order that is sized by value.
     Amount = 0x01,
-    /// [`ShortSale`].
+    /// Marks a sell order as a [`ShortSale`].
     ShortSale = 0x02,
-    /// The header fields with which FIX reports are routed back, as `tag=value` with SOH.
+    /// The FIX header fields that route reports back to the sender, as SOH-delimited `tag=value` pairs.
     FixRoute = 0x03,
-    /// Fields of FIX 4.2 that execution reports repeat, in the same form.
+    /// The fields to echo in FIX 4.2 execution reports, as SOH-delimited `tag=value` pairs.
     Fix42Fields = 0x04,
-    /// The same for FIX 4.4.
+    /// The fields to echo in FIX 4.4 execution reports, as SOH-delimited `tag=value` pairs.
     Fix44Fields = 0x05,
-    /// The gateway has found the new order invalid: a [`RejectReason`](crate::event::RejectReason), then the fields of its FIX report.
+    /// Marks a new order that failed gateway validation. Holds a
+    /// [`RejectReason`](crate::event::RejectReason), followed by the fields for the FIX report.
     Refusal = 0x06,
-    /// The request is a gateway's own, and its answer has no report.
+    /// Marks a request that the gateway generated itself. The response is not reported to the client.
     RefusedRequests = 0x07,
     /// [`QuoteId`](crate::quotes::QuoteId).
     QuoteId = 0x08,
-    /// The [strings](crate::strings) of ids and account names that 20 bytes cannot hold.
+    /// The full [strings](crate::strings) of ids and account names that do not fit in 20 bytes.
     Strings = 0x09,
-    /// FIX messages with which a gateway has rejected requests by itself, for the gateway that has the session next.
+    /// FIX rejections that a gateway sent without involving the engine. They are logged so that the session's
+    /// next gateway can resend them.
     GatewayAnswers = 0x0A,
     /// [`FirstHolding`](crate::holdings::FirstHolding).
     FirstHolding = 0x0B,
@@ -60,7 +65,7 @@ pub enum AttachmentKind {
     Operations = 0x85,
     /// The [`Leg`](crate::batch::Leg)s of an operation.
     Legs = 0x86,
-    /// Bytes of the caller's own for an account or a transfer. They come back in the first event of the operation.
+    /// Opaque client metadata for an account or a transfer, echoed in the operation's first event.
     Metadata = 0x87,
     /// [`ValueDate`](crate::batch::ValueDate).
     ValueDate = 0x88,
@@ -68,7 +73,8 @@ pub enum AttachmentKind {
     Reverses = 0x89,
     /// [`Partner`](crate::batch::Partner).
     Partner = 0x8A,
-    /// What a credit from another cluster says of its request there. It comes back in the first event of the operation.
+    /// On a cross-cluster credit, describes the originating request in the source cluster. Echoed in the
+    /// operation's first event.
     Carried = 0x8B,
     /// [`Rebook`](crate::batch::Rebook).
     Rebook = 0x8C,
@@ -78,11 +84,14 @@ pub enum AttachmentKind {
     Label = 0x8E,
     /// [`Origin`](crate::batch::Origin).
     Origin = 0x8F,
-    /// With an [`Origin`](crate::batch::Origin): the request as one encoded operation, if a repair can book it again by itself.
+    /// Accompanies an [`Origin`](crate::batch::Origin) and holds the original request as one encoded
+    /// operation. Present only if a cross-cluster repair can rebook that request on its own.
     Original = 0x90,
-    /// In an `AccountStatusChanged`, and from rules 7 on in a refusal with `UnknownHold`: kind and body of the operation; see [`Action::of_event`](crate::batch::Action::of_event).
+    /// The kind and body of the operation that caused an `AccountStatusChanged` or, since rules version 7, an
+    /// `UnknownHold` rejection. See [`Action::of_event`](crate::batch::Action::of_event).
     Change = 0x91,
-    /// [`HistoryId`](crate::batch::HistoryId) of this cluster, in the events of an operation with a partner.
+    /// This cluster's [`HistoryId`](crate::batch::HistoryId), attached to the events of an operation that has
+    /// a `Partner` attachment.
     HistoryId = 0x92,
     /// [`NamedAccount`](crate::batch::NamedAccount).
     NamedAccount = 0x93,
@@ -118,7 +127,7 @@ pub enum AttachmentKind {
     BaseAsset = 0xA2,
     /// An instrument's [`TickBand`](crate::market::TickBand)s.
     TickTable = 0xA3,
-    /// An instrument's [`Fees`](crate::market::Fees), from tier 0 on.
+    /// An instrument's [`Fees`](crate::market::Fees) for each tier, starting at tier 0.
     FeeSchedule = 0xA4,
     /// [`Lot`](crate::market::Lot).
     Lot = 0xA5,
@@ -142,9 +151,9 @@ pub enum AttachmentKind {
     CompactEvents = 0xAE,
     /// The [transfers](crate::event::compact::CompactTransfers) of a compact event.
     Transfers = 0xAF,
-    /// Kind and body of the command that an event [stands for](crate::Event::executed).
+    /// The kind and body of an executed command that has no event kind of its own. Decoded by `Event::extra`.
     Executed = 0xB0,
-    /// The signed instruction of a `Propose`, as a file of `--hand-over` holds it.
+    /// The signed instruction of a `Propose`, in the file format that `--hand-over` uses.
     Instruction = 0xB1,
     /// [`Approval`](crate::operators::Approval).
     Approval = 0xB2,
@@ -160,7 +169,8 @@ pub enum AttachmentKind {
     RecalledIds = 0xB7,
     /// [`InOrder`](crate::batch::InOrder).
     InOrder = 0xB8,
-    /// The text behind the [reference](crate::batch::reference_of) of an operation. It comes back in its events.
+    /// The text that was hashed to form an operation's [reference](crate::batch::reference_of). Echoed in the
+    /// operation's events.
     Reference = 0xB9,
     /// [`UnfundedBuys`].
     UnfundedBuys = 0xBA,
@@ -176,9 +186,9 @@ pub enum AttachmentKind {
     NextHolding = 0xBF,
     /// The [`CashHolding`](crate::holdings::CashHolding)s of an account.
     CashHoldings = 0xC0,
-    /// Its [`ShareHolding`](crate::holdings::ShareHolding)s.
+    /// The [`ShareHolding`](crate::holdings::ShareHolding)s of an account.
     ShareHoldings = 0xC1,
-    /// The bytes of a request, reply or publication of a service. The exchange has none.
+    /// The payload of a custom service's request, reply or publication. The exchange does not use this kind.
     Payload = 0xC2,
     /// [`KeepHalts`](crate::operators::KeepHalts).
     KeepHalts = 0xC3,
@@ -186,11 +196,11 @@ pub enum AttachmentKind {
 
 /// An attachment with a fixed layout.
 pub trait Attachment: TryFromBytes + IntoBytes + Immutable {
-    /// Its kind.
+    /// The tag that identifies this attachment type on the wire.
     const KIND: AttachmentKind;
 }
 
-/// The attachments of a message, checked and read in place. Their kinds rise.
+/// A validated, zero-copy view of a message's attachments, which are in strictly ascending order of kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attachments<'a>(&'a [u8]);
 
@@ -198,7 +208,8 @@ impl<'a> Attachments<'a> {
     /// No attachments.
     pub const NONE: Self = Self(&[]);
 
-    /// Checks the lengths and the order of the kinds.
+    /// Validates encoded attachments. Returns `None` if one is truncated or the kinds are not strictly
+    /// ascending.
     #[inline]
     #[must_use]
     pub fn read(bytes: &'a [u8]) -> Option<Self> {
@@ -213,7 +224,8 @@ impl<'a> Attachments<'a> {
         Some(Self(bytes))
     }
 
-    /// Splits what follows the header of a message with attachments into the body with its extension, and the attachments.
+    /// Splits the bytes after a message's header into the body (including any extension) and the attachments.
+    /// Returns `None` if the attachments are missing or invalid.
     #[inline]
     #[must_use]
     pub fn split(bytes: &'a [u8]) -> Option<(&'a [u8], Self)> {
@@ -227,25 +239,25 @@ impl<'a> Attachments<'a> {
             .map(|found| (body, found))
     }
 
-    /// Their bytes.
+    /// The encoded attachments, without the trailer.
     #[must_use]
     pub const fn bytes(self) -> &'a [u8] {
         self.0
     }
 
-    /// Whether there is none.
+    /// Whether there are no attachments.
     #[must_use]
     pub const fn is_empty(self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many bytes they add to a message.
+    /// The number of bytes that the attachments add to a message, including the trailer.
     #[must_use]
     pub const fn added_len(self) -> usize {
         if self.is_empty() { 0 } else { self.0.len() + TRAILER_LEN }
     }
 
-    /// The kind and the value of each.
+    /// Iterates over the attachments as `(kind, value)` pairs.
     #[inline]
     pub fn iter(self) -> impl Iterator<Item = (u8, &'a [u8])> {
         let mut rest = self.0;
@@ -256,27 +268,28 @@ impl<'a> Attachments<'a> {
         })
     }
 
-    /// The value of this kind.
+    /// Returns the raw value of the attachment of the given kind, if present.
     #[inline]
     #[must_use]
     pub fn get(self, kind: AttachmentKind) -> Option<&'a [u8]> {
         self.iter().find(|(found, _)| *found == kind as u8).map(|(_, value)| value)
     }
 
-    /// The list of this kind; empty also if it is invalid.
+    /// Reads an attachment as a slice of `T`. The slice is empty if the attachment is missing or malformed.
     #[must_use]
     pub fn list<T: FromBytes + Immutable>(self, kind: AttachmentKind) -> &'a [T] {
         self.get(kind).and_then(|bytes| <[T]>::ref_from_bytes(bytes).ok()).unwrap_or_default()
     }
 
-    /// The value of this type; `None` also if it is invalid.
+    /// Decodes the attachment of type `T`. Returns `None` if it is missing or malformed.
     #[inline]
     #[must_use]
     pub fn value<T: Attachment>(self) -> Option<T> {
         T::try_read_from_bytes(self.get(T::KIND)?).ok()
     }
 
-    /// Those of a request that come back in its events, and in all events of its order.
+    /// The subset of a request's attachments that is echoed in its response and in every later event about
+    /// its order.
     #[inline]
     #[must_use]
     pub fn returned(self) -> Self {
@@ -284,10 +297,11 @@ impl<'a> Attachments<'a> {
         Self(&self.0[..returned.map(|(_, value)| HEAD_LEN + value.len()).sum()])
     }
 
-    /// Appends them to the message in the first `length` bytes, and returns its new length. The checksum is still to be written.
+    /// Appends the attachments to the message in `message[..length]` and returns its new length. The caller
+    /// must then write the checksum.
     ///
     /// # Panics
-    /// If `message` has no room for [`Attachments::added_len`] more bytes, or the message would be too long.
+    /// If `message` has no space for [`Attachments::added_len`] more bytes, or the message would be too long.
     #[inline]
     pub fn append_to(self, message: &mut [u8], length: usize) -> usize {
         if self.is_empty() {
@@ -311,7 +325,8 @@ fn first(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     Some((kind, value, rest))
 }
 
-/// Attachments that are being written or kept. The memory is used again after [`AttachmentBuffer::clear`].
+/// An owned buffer for building or storing attachments. [`AttachmentBuffer::clear`] keeps the allocation for
+/// reuse.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AttachmentBuffer(Vec<u8>);
 
@@ -330,31 +345,30 @@ impl AttachmentBuffer {
         Attachments(&self.0)
     }
 
-    /// Removes all.
+    /// Removes all attachments.
     pub fn clear(&mut self) {
         self.0.clear();
     }
 
-    /// Replaces all by these.
+    /// Replaces the buffer's contents with a copy of `attachments`.
     #[inline]
     pub fn set(&mut self, attachments: Attachments<'_>) {
         self.0.clear();
         self.0.extend_from_slice(attachments.0);
     }
 
-    /// Adds a value of a kind that is not there yet.
+    /// Adds an attachment. Its kind must not already be present.
     pub fn add<T: Attachment>(&mut self, value: &T) {
         self.add_with(T::KIND, |to| to.extend_from_slice(value.as_bytes()));
     }
 
-    /// Overwrites the value of this type. Nothing changes unless there is one of the same length.
+    /// Overwrites the attachment of type `T`. Does nothing if it is missing or has a different length.
     pub fn replace<T: Attachment>(&mut self, value: &T) {
         if let Some(before) = self.get_mut(T::KIND).filter(|before| before.len() == size_of::<T>()) {
             before.copy_from_slice(value.as_bytes());
         }
     }
 
-    /// The value of this kind.
     pub(crate) fn get_mut(&mut self, kind: AttachmentKind) -> Option<&mut [u8]> {
         let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
         let at = lower.map(|(_, value)| HEAD_LEN + value.len()).sum::<usize>() + HEAD_LEN;
@@ -362,12 +376,13 @@ impl AttachmentBuffer {
         Some(&mut self.0[at..][..len])
     }
 
-    /// Adds these bytes, unless there are none. The kind must not be there yet.
+    /// Adds a raw attachment, unless `value` is empty. The kind must not already be present.
     pub fn add_bytes(&mut self, kind: AttachmentKind, value: &[u8]) {
         self.add_with(kind, |to| to.extend_from_slice(value));
     }
 
-    /// Appends to the value of this kind, or adds one. It must stay below 64 KiB.
+    /// Appends `parts` to the attachment of the given kind, creating it if needed. The value must stay below
+    /// 64 KiB.
     #[cfg(feature = "exchange")]
     pub(crate) fn extend(&mut self, kind: AttachmentKind, parts: &[&[u8]]) {
         let lower = self.get().iter().take_while(|(found, _)| *found < kind as u8);
@@ -383,7 +398,8 @@ impl AttachmentBuffer {
         self.0[at + 1..at + HEAD_LEN].copy_from_slice(&length.to_le_bytes());
     }
 
-    /// Adds what `write` appends, unless that is nothing. The kind must not be there yet.
+    /// Adds an attachment whose value is the bytes that `write` appends. An empty value is omitted. The kind
+    /// must not already be present.
     ///
     /// # Panics
     /// If the value has more than 65,535 bytes.

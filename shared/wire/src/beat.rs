@@ -11,19 +11,19 @@ pub const BEAT_LEN: usize = size_of::<Layout>();
 
 const _: () = assert!(BEAT_LEN == 48);
 
-/// A heartbeat of the hot engine. In a higher term than the receiver's it also announces that this engine has
-/// taken over.
+/// A heartbeat from the hot (active) engine. If its term is higher than the receiver's, it also announces
+/// that the sender has taken over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EngineHeartbeat {
-    /// The cluster, by [`crate::cluster_id`].
+    /// The cluster's id, as computed by [`crate::cluster_id`].
     pub cluster: u64,
     /// The hot engine.
     pub engine: NodeId,
-    /// Identifies its process.
+    /// Identifies the sending engine's process.
     pub token: u64,
-    /// Its term.
+    /// The sending engine's term.
     pub term: Term,
-    /// The present epoch.
+    /// The current epoch.
     pub epoch: Epoch,
     /// Number of the next event; all events below it were published.
     pub next: Outbound,
@@ -71,7 +71,7 @@ impl EngineHeartbeat {
     /// Decodes exactly one heartbeat.
     ///
     /// # Errors
-    /// The fault in the bytes, as for any message.
+    /// Fails if the length, version, checksum or kind is wrong.
     pub fn read(bytes: &[u8]) -> Result<Self, FrameError> {
         let prelude = prelude::check(bytes)?;
         if prelude.kind != BEAT_KIND {

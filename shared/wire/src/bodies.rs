@@ -1,8 +1,9 @@
 //! Generates a family of messages (commands or events) from one table: kinds, fixed layouts and in-place
 //! views.
 
-/// From rows `kind Name { field: type, .. }`: an enum of the kinds, a packed struct for each, and an enum of
-/// views. A row `kind Name for "feature" { .. }` exists only with that feature.
+/// Expands rows of the form `kind Name { field: type, .. }` into an enum of kinds, one packed struct per row,
+/// and an enum of borrowed views. A row written `kind Name for "feature" { .. }` is compiled only with that
+/// feature.
 macro_rules! bodies {
     (
         $(#[$kinds_doc:meta])* kinds $kinds:ident;
@@ -21,7 +22,7 @@ macro_rules! bodies {
             /// Every kind there is.
             pub const ALL: &[Self] = &[$($(#[cfg(feature = $feature)])? Self::$name,)*];
 
-            /// The kind with this byte.
+            /// Decodes a kind byte. Returns `None` if it is not in this table.
             #[must_use]
             #[inline]
             pub const fn of(byte: u8) -> Option<Self> {
@@ -54,8 +55,8 @@ macro_rules! bodies {
         }
 
         impl<'a> $views<'a> {
-            /// Reads the body of a message of this kind in place, and checks its length and the values of its
-            /// enums. An extension ([`crate::extension`]) behind the body is ignored.
+            /// Reads a message body in place, validating its length and enum values. Skips any extension
+            /// ([`crate::extension`]) after the body.
             pub fn read(kind: u8, body: &'a [u8]) -> Result<Self, FrameError> {
                 let refused = FrameError::Body { kind, have: body.len() };
                 #[cfg(feature = "exchange")]
@@ -79,7 +80,7 @@ macro_rules! bodies {
     };
 }
 
-/// An enum of one byte.
+/// Defines a one-byte enum for use in wire layouts.
 macro_rules! choice {
     ($(#[$doc:meta])* $name:ident { $($(#[$vdoc:meta])* $variant:ident = $value:literal,)* }) => {
         $(#[$doc])*

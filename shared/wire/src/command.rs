@@ -1,5 +1,8 @@
-//! The commands: one table of their bodies. The sequencer itself sends kinds 0x01-0x0F, gateways 0x10-0x3F,
-//! and operators 0x40-0x5F and 0x70-0x7F.
+//! Command bodies: the inputs to the replicated state machine.
+//!
+//! Each body has a fixed, packed layout, so it can be validated and read without copying. The kind byte tells
+//! who sends a command: 0x01-0x0F come from the sequencer itself, 0x10-0x3F from gateways, and 0x40-0x5F and
+//! 0x70-0x7F from operators. Commands added since rules version 6 are in [`crate::extra`].
 
 use crate::bodies::{bodies, choice};
 #[cfg(feature = "exchange")]
@@ -14,20 +17,20 @@ use crate::{Chain, Epoch, FrameError, Incarnation, NodeId, Rules, Seq};
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The most loggers of one epoch.
+/// The maximum number of loggers in one epoch.
 pub const MAX_LOGGERS: usize = 7;
 
 choice!(
     /// Whether a gateway is reachable.
     Presence {
-        /// It has become unreachable.
+        /// The gateway has become unreachable.
         Silent = 1,
-        /// It is reachable again.
+        /// The gateway is reachable again.
         Heard = 2,
     }
 );
 
-/// From which frame on an epoch's frames can be committed.
+/// The point in an epoch at which its frames can start to commit.
 #[derive(
     Clone,
     Copy,
@@ -46,16 +49,17 @@ choice!(
 )]
 #[repr(u8)]
 pub enum CommitStart {
-    /// From its `EpochStart`: its loggers are those of the last epoch that was recorded as started.
+    /// Commits can start at `EpochStart`, because the epoch has the same loggers as the last epoch that was
+    /// recorded as started.
     #[default]
     AtStart = 0,
-    /// From its `EpochOpen`, which is stamped once the control log has recorded the epoch as started. Such an
-    /// epoch has new loggers. Before that record, the candidate of the next epoch would ask only the old
-    /// loggers, and could miss frames that the new ones had committed.
+    /// The set of loggers has changed, so commits must wait for `EpochOpen`, which is sequenced once the
+    /// supervisors' control log records the epoch as started. Until then, a candidate for the next epoch
+    /// would query only the old loggers, and could miss frames that the new ones had committed.
     AtOpen = 1,
 }
 
-/// Whether an epoch's adopted history is complete.
+/// Whether the log that a new epoch inherits is known to contain every acknowledged frame.
 #[derive(
     Clone,
     Copy,
@@ -74,11 +78,11 @@ pub enum CommitStart {
 )]
 #[repr(u8)]
 pub enum AdoptedHistory {
-    /// It holds all acknowledged frames.
+    /// The inherited log contains every acknowledged frame.
     #[default]
     Whole = 0,
-    /// Too few votes were left, and an operator ordered to continue: acknowledged frames after the parent may
-    /// be lost, and their numbers, and those of their events, are used again.
+    /// An operator forced the epoch to start without a quorum. Acknowledged frames after the parent position
+    /// may be lost, and their sequence numbers and event numbers are reused.
     MayLack = 1,
 }
 
@@ -88,7 +92,7 @@ pub enum AdoptedHistory {
 )]
 #[repr(u8)]
 pub enum SnapshotReason {
-    /// Enough frames or time since the last one.
+    /// The frame count or time since the previous snapshot reached its threshold.
     Schedule = 1,
     /// An operator requested it.
     Asked = 2,
@@ -96,7 +100,7 @@ pub enum SnapshotReason {
 
 /// A fixed-layout body that a command frame can carry.
 pub trait CommandBody: IntoBytes + Immutable {
-    /// Its kind byte.
+    /// The kind byte that identifies this body type on the wire.
     const KIND: CommandKind;
 }
 
@@ -108,9 +112,9 @@ pub trait CommandBody: IntoBytes + Immutable {
 pub struct LoggerMember {
     /// The logger's node; 0 for an unused entry.
     pub node: NodeId,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 2],
-    /// The incarnation of its log whose votes count.
+    /// The incarnation of the logger's log. Only votes from this incarnation count.
     pub incarnation: Incarnation,
 }
 
@@ -123,15 +127,16 @@ bodies! {
 
     /// The first frame of an epoch: its sequencer, its voting loggers, and the history that it continues.
     0x01 EpochStart {
-        /// The last position of the adopted history; [`crate::Position::GENESIS`] for the first epoch.
+        /// The epoch of the parent position, which is the last frame inherited from earlier epochs. The first
+        /// epoch's parent is [`crate::Position::GENESIS`].
         parent_epoch: Epoch,
         /// The sequencer of this epoch.
         sequencer: NodeId,
         /// Number of entries used in `loggers`.
         logger_count: u16,
-        /// See `parent_epoch`.
+        /// The sequence number of the last frame inherited from earlier epochs.
         parent_seq: Seq,
-        /// See `parent_epoch`.
+        /// The chain hash of the last frame inherited from earlier epochs.
         parent_chain: Chain,
         /// Distinguishes processes of the same sequencer.
         nonce: u64,
@@ -139,43 +144,45 @@ bodies! {
         cluster: u64,
         /// The voting loggers.
         loggers: [LoggerMember; MAX_LOGGERS],
-        /// From which frame on the epoch's frames can be committed.
+        /// The point at which this epoch's frames can start to commit.
         opening: CommitStart,
-        /// Whether the adopted history holds all acknowledged frames.
+        /// Whether the inherited log is known to contain every acknowledged frame.
         adopted: AdoptedHistory,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 6],
     }
     /// Advances the exchange's time while there are no other commands.
     0x02 Tick {}
-    /// Activates a release of the engine's rules.
+    /// Activates a version of the engine's rules.
     0x03 RulesVersion {
-        /// The release of the rules.
+        /// The rules version that takes effect.
         rules: Rules,
-        /// Zero.
+        /// In a custom service's log, the first byte holds the protocol level that the cluster uses.
+        /// Otherwise zero.
         reserved: [u8; 4],
     }
-    /// The control log has recorded the epoch as started: frames from here on can be committed.
+    /// Signals that the supervisors' control log has recorded the epoch as started, so frames from here on
+    /// can commit.
     0x04 EpochOpen {}
     /// Engines write a snapshot of their state after this command. It causes no event.
     0x05 Snapshot {
         /// The reason.
         why: SnapshotReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
     }
-    /// Engines skip the command at this position, before or after this one, because it made one of them
-    /// panic. It causes no event.
+    /// Tells engines to skip a command that made one of them panic. That command may be earlier or later in
+    /// the log than this one. Produces no event.
     0x06 Quarantine {
-        /// Number of the skipped command.
+        /// The sequence number of the command to skip.
         seq: Seq,
-        /// Its chain.
+        /// The chain hash of the command to skip.
         chain: Chain,
-        /// Its epoch.
+        /// The epoch of the command to skip.
         epoch: Epoch,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// A gateway has become unreachable, or is reachable again. The only effect is on its clients' orders
@@ -185,16 +192,16 @@ bodies! {
         gateway: NodeId,
         /// Whether the gateway is reachable.
         presence: Presence,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: u8,
-        /// Its incarnation. Earlier ones have ended.
+        /// The gateway's incarnation. All earlier incarnations have ended.
         incarnation: Incarnation,
     }
     /// The first command of a gateway's incarnation. All commands of its earlier incarnations precede it.
     0x10 GatewayOpen {
         /// The wire version that the gateway speaks.
         version: u32,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
     }
     /// A client logs on.
@@ -203,11 +210,11 @@ bodies! {
         session: SessionId,
         /// MsgSeqNum (34) of the client's Logon.
         client_seq: u32,
-        /// Whether both sides start over at 1.
+        /// Whether both FIX sequence numbers are reset to 1.
         reset: ResetSeqNums,
         /// Whether the gateway needs the session's sequence numbers.
         numbers: SequenceNumberRequest,
-        /// What happens to its open orders when the client disconnects.
+        /// What happens to the session's open orders when the client disconnects.
         cancel: CancelOnDisconnect,
     }
     /// A client has disconnected. The gateway's [`SessionMark`] precedes this command.
@@ -218,11 +225,11 @@ bodies! {
         client_seq: u32,
         /// The reason.
         reason: LogoutReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
     }
-    /// The FIX sequence numbers that a gateway has used for a session. The next gateway of the session
-    /// continues from there. It causes no event.
+    /// A delivery watermark: records how far a gateway has got in sending to a session's client, so that the
+    /// next gateway can resume from there. Produces no event.
     0x13 SessionMark for "exchange" {
         /// The session.
         session: SessionId,
@@ -232,19 +239,19 @@ bodies! {
         /// MsgSeqNum (34) of the last message to the client; 0 if there was none.
         numbered: u64,
     }
-    /// A client restarts its sequence numbers, once in its session day. A logon without a reset follows.
-    /// Rules 2.
+    /// Resets a client's FIX sequence numbers, at most once per session day. It is followed by a logon
+    /// without the reset flag. Since rules version 2.
     0x14 BeginNumbers for "exchange" {
         /// The session.
         session: SessionId,
         /// MsgSeqNum (34) of the client's Logon.
         client_seq: u32,
-        /// When the session day began; 0 for the exchange's trading day.
+        /// When the session day began; 0 means the start of the exchange's trading day.
         since: Nanos,
     }
     /// A new order (FIX 35=D).
     0x20 NewOrder for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
@@ -257,15 +264,15 @@ bodies! {
     }
     /// Cancel an open order (FIX 35=F).
     0x21 CancelOrder for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// The instrument that the client named.
+        /// The instrument given in the client's request.
         instrument: InstrumentId,
-        /// The side that the client named.
+        /// The side given in the client's request.
         side: Side,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
         /// Client order id of this request.
         cl_ord_id: ClOrdId,
@@ -274,7 +281,7 @@ bodies! {
     }
     /// Change an open order (FIX 35=G).
     0x22 ReplaceOrder for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
@@ -282,63 +289,65 @@ bodies! {
         terms: Terms,
         /// The new client order id of the order.
         cl_ord_id: ClOrdId,
-        /// The present client order id of the order.
+        /// The current client order id of the order.
         orig_cl_ord_id: ClOrdId,
     }
     /// Cancel many orders of the session at once (FIX 35=q).
     0x23 MassCancel for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// Which orders of the session.
+        /// Selects which of the session's orders the request covers.
         scope: MassScope,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The instrument, if the scope is one.
+        /// The instrument to select when `scope` is `Instrument`.
         instrument: InstrumentId,
-        /// The account, if the scope is one.
+        /// The account to select when `scope` is `Account`.
         account: AccountId,
         /// Client order id of this request.
         cl_ord_id: ClOrdId,
     }
     /// Requests the status of an order (FIX 35=H).
     0x24 StatusRequest for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// The instrument that the client named; [`InstrumentId::ALL`] if it named none that is traded here.
+        /// The instrument in the request, or [`InstrumentId::ALL`] if the client gave none or one that is not
+        /// traded here.
         instrument: InstrumentId,
-        /// The side that the client named.
+        /// The side given in the client's request.
         side: Side,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// Client order id of the order: the present one, an earlier one, or that of a request to change it.
+        /// Identifies the order by its current ClOrdID, an earlier one, or the ClOrdID of a cancel or replace
+        /// request for it.
         cl_ord_id: ClOrdId,
         /// Id of this request (FIX 790); empty if there is none.
         request: ClOrdId,
     }
     /// Requests the status of all open orders of the session, or of some of them (FIX 35=AF).
     0x25 MassStatusRequest for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// Which orders of the session.
+        /// Selects which of the session's orders the request covers.
         scope: MassScope,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The instrument, if the scope is one.
+        /// The instrument to select when `scope` is `Instrument`.
         instrument: InstrumentId,
-        /// The account, if the scope is one.
+        /// The account to select when `scope` is `Account`.
         account: AccountId,
         /// Id of this request (FIX 584).
         request: ClOrdId,
     }
-    /// Opens an account of the ledger for the session's participant. Rules 3.
+    /// Opens a ledger account for the session's participant. Since rules version 3.
     0x30 OpenAccount for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
@@ -347,121 +356,124 @@ bodies! {
         /// Id of this request.
         request: ClOrdId,
     }
-    /// Transfers money from one account to another, or withholds it for that. Rules 3.
+    /// Transfers money between two accounts, or reserves it with a hold. Since rules version 3.
     0x31 TransferMoney for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// Id of this transfer, unique among the requests of the participant.
+        /// The transfer's idempotency key, unique among the participant's ledger requests.
         id: ClOrdId,
-        /// The account that pays: one of the session's participant.
+        /// The account to debit. It must belong to the session's participant.
         debit: AccountName,
-        /// The account that receives.
+        /// The account to credit (the payee).
         credit: AccountName,
         /// The amount, above zero.
         amount: Money,
         /// Its currency.
         currency: CurrencyId,
-        /// A number for the caller's own use.
+        /// A client-defined code, echoed in events.
         code: u16,
-        /// Whether the money moves at once.
+        /// Whether to transfer immediately or place a hold.
         mode: TransferMode,
-        /// Whether a smaller amount will do.
+        /// Whether a partial amount may be transferred if funds are insufficient.
         rule: AmountRule,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
         /// Seconds after which a hold expires; 0 for never.
         timeout: u32,
-        /// For the caller's own use.
+        /// An opaque client reference, echoed in events.
         reference: [u8; 16],
     }
-    /// Ends a hold. Rules 3.
+    /// Posts or voids a hold. Since rules version 3.
     0x32 ResolveHold for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// Id of this request, unique among the requests of the participant.
+        /// The idempotency key, unique among the participant's ledger requests.
         id: ClOrdId,
-        /// Id of the transfer that withheld the money.
+        /// The id of the transfer that placed the hold.
         hold: ClOrdId,
-        /// The amount to post; 0 for all. Zero if the hold is voided.
+        /// The amount to post, or 0 for the full hold. Must be 0 when voiding.
         amount: Money,
         /// Whether the hold is posted or voided.
         action: HoldAction,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
     }
-    /// Transfers money between several accounts at once. The amounts add up to zero. Rules 3.
+    /// An atomic multi-leg transfer whose amounts sum to zero. Since rules version 3.
     0x33 TransferLegs for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// Id of this transfer, unique among the requests of the participant.
+        /// The transfer's idempotency key, unique among the participant's ledger requests.
         id: ClOrdId,
         /// The currency.
         currency: CurrencyId,
         /// Number of accounts, 2 to [`MAX_LEGS`].
         count: u8,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: u8,
-        /// The accounts, each once. Those that pay are of the session's participant.
+        /// The account of each leg, without duplicates. Debited accounts must belong to the session's
+        /// participant.
         accounts: [AccountName; MAX_LEGS],
-        /// What each account but the last one receives, in units of the currency; below zero: what it pays. The
-        /// last one receives or pays what makes the sum zero. So an extension still fits into the frame.
+        /// The amount of every leg but the last, in the currency's smallest unit: positive credits, negative
+        /// debits. The last amount is implied by the zero sum; omitting it leaves space in the frame for an
+        /// extension.
         amounts: [i64; MAX_LEGS - 1],
     }
-    /// Withholds money for an account of another cluster, until the participant that owns the account `via` posts or
-    /// voids it. Rules 4.
+    /// Starts a cross-cluster transfer. The money stays reserved until the owner of the transit account `via`
+    /// posts or voids it. Since rules version 4.
     0x34 SendMoney for "exchange" {
-        /// The session that sent it.
+        /// The client session that sent the request.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// Id of this transfer, unique among the requests of the participant.
+        /// The transfer's idempotency key, unique among the participant's ledger requests.
         id: ClOrdId,
-        /// The account that pays: one of the session's participant.
+        /// The account to debit. It must belong to the session's participant.
         debit: AccountName,
-        /// The account of this cluster that receives the money and stands for the other cluster.
+        /// The local transit account, which represents the destination cluster and is credited on posting.
         via: AccountName,
-        /// The account that receives it there.
+        /// The account to credit in the destination cluster.
         credit: AccountName,
         /// The amount, above zero.
         amount: Money,
         /// Its currency.
         currency: CurrencyId,
-        /// A number for the caller's own use.
+        /// A client-defined code, echoed in events.
         code: u16,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
-        /// For the caller's own use.
+        /// An opaque client reference, echoed in events.
         reference: [u8; 16],
     }
-    /// Posts or voids money that was sent to another cluster, as that cluster has answered. Rules 4.
+    /// Posts or voids a cross-cluster transfer, according to the destination cluster's response. Since rules
+    /// version 4.
     0x35 ResolveSent for "exchange" {
-        /// The session that sent it. Its participant owns the account that stands for the other cluster.
+        /// The sending session. Its participant must own the destination cluster's transit account.
         session: SessionId,
         /// MsgSeqNum (34) of the client's message.
         client_seq: u32,
-        /// Id of this request, unique among the requests of the participant.
+        /// The idempotency key, unique among the participant's ledger requests.
         id: ClOrdId,
         /// The participant that has sent the money.
         participant: ParticipantId,
-        /// Id of its transfer.
+        /// The id of the cross-cluster transfer to resolve.
         sent: ClOrdId,
         /// Whether the money is posted or voided.
         action: HoldAction,
-        /// Why the other cluster has refused the money, as [`crate::event::RejectReason`]; 0 if it has not, or if
-        /// that is not known.
+        /// The destination cluster's [`crate::event::RejectReason`]; 0 if it did not reject the transfer or
+        /// the reason is unknown.
         reason: u8,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
     }
     /// Defines an instrument.
     0x40 DefineInstrument for "exchange" {
-        /// Its definition.
+        /// The instrument's definition.
         terms: InstrumentTerms,
     }
     /// Changes the trading phase of an instrument, or of all.
@@ -470,20 +482,20 @@ bodies! {
         instrument: InstrumentId,
         /// The new phase.
         phase: Phase,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Changes the price bands, collar and reference price of an instrument.
     0x42 SetBands for "exchange" {
         /// The instrument.
         instrument: InstrumentId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
         /// The new values.
         bands: Bands,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Changes the lead market maker of an instrument.
@@ -492,41 +504,41 @@ bodies! {
         instrument: InstrumentId,
         /// The new lead market maker.
         lead: LeadMarketMaker,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Defines a currency.
     0x44 DefineCurrency for "exchange" {
-        /// Its number.
+        /// The currency's numeric id.
         currency: CurrencyId,
-        /// Digits behind the point of its unit.
+        /// The number of decimal places in the currency's amounts.
         decimals: u8,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 5],
-        /// Its code.
+        /// The currency code, such as `USD`.
         code: CurrencyCode,
     }
     /// Defines a participant.
     0x45 DefineParticipant for "exchange" {
-        /// Its number.
+        /// The participant's numeric id.
         participant: ParticipantId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
         /// Its name.
         name: ParticipantName,
     }
     /// Defines an account of a participant.
     0x46 DefineAccount for "exchange" {
-        /// Its number.
+        /// The account's numeric id.
         account: AccountId,
-        /// Its participant.
+        /// The owning participant.
         participant: ParticipantId,
     }
     /// Assigns a session to a participant.
     0x47 AssignSession for "exchange" {
         /// The session.
         session: SessionId,
-        /// Its participant.
+        /// The owning participant.
         participant: ParticipantId,
     }
     /// Deposits or withdraws money.
@@ -537,11 +549,11 @@ bodies! {
         currency: CurrencyId,
         /// Deposit or withdrawal.
         direction: Transfer,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: u8,
         /// The amount, above zero.
         amount: Money,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Deposits or withdraws shares.
@@ -552,22 +564,23 @@ bodies! {
         instrument: InstrumentId,
         /// Deposit or withdrawal.
         direction: Transfer,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
         /// The quantity, above zero.
         qty: Qty,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Changes the risk limits of an account.
     0x4A SetLimits for "exchange" {
         /// The account.
         account: AccountId,
-        /// The instrument; [`InstrumentId::ALL`] for all without limits of their own.
+        /// The instrument, or [`InstrumentId::ALL`] for the default that covers instruments without specific
+        /// limits.
         instrument: InstrumentId,
         /// The new values.
         limits: RiskLimits,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Stops or allows the trading of a participant (kill switch).
@@ -576,16 +589,16 @@ bodies! {
         participant: ParticipantId,
         /// Whether the participant may trade.
         trading: Trading,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Busts a trade.
     0x4C BustTrade for "exchange" {
         /// The trade.
         trade: TradeId,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Corrects a trade.
@@ -596,7 +609,7 @@ bodies! {
         price: Price,
         /// The corrected quantity.
         qty: Qty,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Cancels an order on behalf of its owner.
@@ -605,24 +618,25 @@ bodies! {
         session: SessionId,
         /// Client order id of the order.
         cl_ord_id: ClOrdId,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Cancels many orders on behalf of their owners.
     0x4F MassCancelFor for "exchange" {
-        /// Which orders.
+        /// Selects which orders to cancel.
         scope: MassScope,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The session, account, instrument or participant of the scope; 0 if it needs none.
+        /// The id of the session, account, instrument or participant that `scope` selects; 0 if the scope
+        /// needs none.
         subject: u32,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Ends the trading day: day volumes restart, and the client order ids of finished orders may be used
     /// again.
     0x50 EndDay for "exchange" {
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Changes the verification status (KYC) of a participant.
@@ -631,91 +645,93 @@ bodies! {
         participant: ParticipantId,
         /// The new status.
         verification: Verification,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Changes the trading permission of an account.
     0x52 SetPermission for "exchange" {
         /// The account.
         account: AccountId,
-        /// The instrument; [`InstrumentId::ALL`] for all without a permission of their own.
+        /// The instrument, or [`InstrumentId::ALL`] for the default that covers instruments without a
+        /// specific permission.
         instrument: InstrumentId,
         /// The new permission.
         permission: Permission,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Starts or ends drop copies: a session receives the execution reports of others.
     0x53 SetDropCopy for "exchange" {
-        /// The session that receives them.
+        /// The session that receives the drop copies.
         session: SessionId,
-        /// Whose reports: those of a session, an account or a participant.
+        /// Whether `subject` is a session, an account or a participant.
         scope: MassScope,
         /// Whether copies are sent.
         copies: DropCopy,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
-        /// That session, account or participant.
+        /// The id of the session, account or participant whose execution reports are copied.
         subject: u32,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Resets both FIX sequence numbers of a session to 1, and logs the client out. Rules 2.
+    /// Resets both FIX sequence numbers of a session to 1, and logs the client out. Since rules version 2.
     0x54 ResetSession for "exchange" {
         /// The session.
         session: SessionId,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Changes the CompID of a session. Rules 2.
+    /// Changes the CompID of a session. Since rules version 2.
     0x55 NameSession for "exchange" {
         /// The session.
         session: SessionId,
         /// The CompID (FIX 49); empty to remove it.
         comp_id: CompId,
     }
-    /// Changes what an account may do with its money. Rules 3.
+    /// Changes whether an account may send, receive and overdraw. Since rules version 3.
     0x56 SetAccountStatus for "exchange" {
         /// The account.
         account: AccountId,
         /// Its new status.
         status: AccountStatus,
-        /// Whether transfers may take it below zero.
+        /// Whether transfers may overdraw the account.
         overdraft: Overdraft,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Raises a limit of the engines. Rules 4.
+    /// Raises one of the engines' capacity limits. Since rules version 4.
     0x57 RaiseLimit for "exchange" {
         /// The limit.
         limit: EngineLimit,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// Its new value, above the present one.
+        /// The new limit, which must exceed the current one.
         value: u32,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Moves an account of the ledger to another cluster, or sends on what has come back since. Rules 5.
+    /// Moves a ledger account to another cluster. Repeating the command forwards any money that has been
+    /// returned since the move. Since rules version 5.
     0x58 MoveAccount for "exchange" {
         /// The account.
         account: AccountId,
-        /// The account that stands for the other cluster here.
+        /// The local transit account that represents the destination cluster.
         via: AccountName,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 }
 
 impl CommandKind {
-    /// The first rules under which engines execute it. Under earlier rules they refuse it, and releases that
-    /// know only those cannot read it.
+    /// The rules version that introduced this command. Engines reject it while an earlier version is active,
+    /// and releases that predate it cannot decode it.
     #[must_use]
     pub const fn since(self) -> Rules {
         match self {
@@ -741,7 +757,7 @@ impl CommandKind {
         (self as u8) >= 0x10 && (self as u8) < 0x40
     }
 
-    /// Whether an operator may order this command.
+    /// Whether an operator may issue this command.
     #[must_use]
     pub const fn from_operator(self) -> bool {
         (self as u8) >= 0x40 || matches!(self, Self::RulesVersion)

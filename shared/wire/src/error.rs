@@ -1,11 +1,11 @@
-//! Errors in the bytes of a frame or event.
+//! Errors from decoding a frame or event.
 
 use crate::{MAX_FRAME_LEN, MAX_MESSAGE_LEN};
 
-/// Why bytes were refused. No field is read from refused bytes.
+/// Why a message failed validation. The fields of an invalid message are never exposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// Fewer bytes than the part to be read.
+    /// The input is shorter than the structure being read.
     #[error("truncated: {have} bytes where at least {need} are needed")]
     Truncated {
         /// Number of bytes received.
@@ -47,7 +47,7 @@ pub enum FrameError {
         /// The version in the message.
         found: u8,
     },
-    /// An unknown kind, or an event in the place of a command.
+    /// The kind is unknown or unexpected, such as an event where a command is required.
     #[error("kind 0x{kind:02x} is not known here")]
     UnknownKind {
         /// The kind byte.

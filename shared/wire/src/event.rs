@@ -1,5 +1,11 @@
-//! Events, which engines publish as the results of commands. Their numbers are a pure function of the
-//! history, so every engine gives an event the same number.
+//! Events: the results that engines publish when they execute commands.
+//!
+//! An event's number and content are a pure function of the log, so all engines produce the same stream and
+//! one can take over from another. The header carries the log position of the originating command, which lets
+//! a gateway hold the event back until that command commits.
+//!
+//! An event is written first and finalised later: [`set_publisher`] fills in the engine-specific fields and
+//! the checksum. Digests cover only the deterministic [`content`].
 
 #[cfg(feature = "exchange")]
 pub mod compact;
@@ -15,7 +21,7 @@ use crate::{
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// Bytes of an [`EventHeader`].
+/// The size in bytes of an [`EventHeader`].
 pub const EVENT_HEADER_LEN: usize = size_of::<EventHeader>();
 /// Offset from which an event is the same for every engine and epoch. The fields before it identify the
 /// engine that published it.
@@ -27,15 +33,15 @@ const _: () = assert!(EVENT_HEADER_LEN == 72 && CONTENT_AT == 32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct EventHeader {
-    /// CRC-32 over all bytes behind this field.
+    /// The CRC-32 of all bytes after this field.
     pub crc: u32,
-    /// The whole event in bytes.
+    /// The length of the whole event, in bytes.
     pub length: u16,
     /// An [`EventKind`].
     pub kind: u8,
-    /// [`prelude::VERSION`].
+    /// The wire version: [`prelude::VERSION`], or [`prelude::ATTACHED_VERSION`] if there are attachments.
     pub version: u8,
-    /// Its number in the events stream.
+    /// The event's sequence number in the event stream.
     pub outbound: Outbound,
     /// The epoch in which it was published.
     pub spoken_in: Epoch,
@@ -43,51 +49,57 @@ pub struct EventHeader {
     pub term: Term,
     /// The engine that published it.
     pub speaker: NodeId,
-    /// Flags in the first byte ([`EventHeader::is_last_report`]), then [`EventHeader::remaining_parts`], else zero.
+    /// Byte 0 holds flags (see [`EventHeader::is_last_report`]) and byte 1 holds
+    /// [`EventHeader::remaining_parts`]. The rest is zero.
     pub reserved: [u8; 6],
-    /// The position of the command that caused it.
+    /// The sequence number of the originating command.
     pub cause_seq: Seq,
-    /// The position of the command that caused it.
+    /// The chain hash of the originating command.
     pub cause_chain: Chain,
-    /// The position of the command that caused it.
+    /// The epoch of the originating command.
     pub cause_epoch: Epoch,
-    /// The session that it is addressed to; 0 for none.
+    /// The client session that the event is addressed to; 0 for none.
     pub session: SessionId,
     /// The timestamp of the command that caused it.
     pub timestamp: Nanos,
-    /// Its number among the events of its [recipient](EventHeader::recipient); 0 if that is no session.
+    /// The report number, which counts the events for this [recipient](EventHeader::recipient); 0 if there is
+    /// no recipient.
     pub report: ReportSeq,
-    /// The event that it is a drop copy of, or the [agent](EventHeader::agent).
+    /// In a drop copy, identifies the original event. Otherwise holds the [agent](EventHeader::agent), if
+    /// any.
     pub copy: CopyOf,
 }
 
-/// A flag in the first reserved byte of the header. Digests do not cover it.
+/// Flag in `reserved[0]`: this is the command's last event for the sending session. Not covered by digests.
 const LAST_REPORT: u8 = 1;
-/// Another such flag.
+/// Flag in `reserved[0]`: more events from the same command follow. Not covered by digests.
 const CONTINUED: u8 = 2;
 
 impl EventHeader {
-    /// Whether its command has no further event for this session. Engines say so of the session that sent the
-    /// command; those of earlier releases never do.
+    /// Whether this is the command's last event for the session that sent the command. Engines from earlier
+    /// releases never set this flag.
     #[must_use]
     pub fn is_last_report(&self) -> bool {
         self.reserved[0] & LAST_REPORT != 0
     }
 
-    /// Whether its command has further events. A reader that shows state waits for them. Engines of earlier releases never say so.
+    /// Whether more events from the same command follow. A reader that exposes state should wait for them, to
+    /// avoid showing a half-applied command. Engines from earlier releases never set this flag.
     #[must_use]
     pub fn is_continued(&self) -> bool {
         self.reserved[0] & CONTINUED != 0
     }
 
-    /// In a [part](Event::try_for_each_part) of a compact event: how many follow under the same number. Otherwise 0.
+    /// For a [part](Event::try_for_each_part) expanded from a compact event, how many more parts share its
+    /// event number. 0 for other events.
     #[inline]
     #[must_use]
     pub fn remaining_parts(&self) -> u8 {
         self.reserved[1]
     }
 
-    /// The session that has sent the command for the one of the event. It gets the report instead. Rules 6.
+    /// The session, if any, that sent the command on behalf of `self.session` and therefore receives the
+    /// report. Since rules version 6.
     #[inline]
     #[must_use]
     pub fn agent(&self) -> Option<SessionId> {
@@ -96,14 +108,15 @@ impl EventHeader {
         (self.copy.back == 0 && agent != 0).then_some(SessionId(agent))
     }
 
-    /// The session that gets the report, and among whose events it is numbered.
+    /// The session that receives the report: the agent if there is one, otherwise `self.session`. Report
+    /// numbers are counted per recipient.
     #[inline]
     #[must_use]
     pub fn recipient(&self) -> SessionId {
         self.agent().unwrap_or(self.session)
     }
 
-    /// The original of a drop copy: its number and session. `None` if this event is no copy.
+    /// For a drop copy, returns the original's event number and session. Returns `None` for other events.
     #[must_use]
     pub fn copied(&self) -> Option<(Outbound, SessionId)> {
         let [a, b, c] = self.copy.session;
@@ -125,15 +138,15 @@ impl EventHeader {
 pub struct CopyOf {
     /// Distance from the original to the copy, in events; 0 for no copy.
     back: u8,
-    /// The session of the original, or in no copy the agent; little endian.
+    /// A 24-bit little-endian session id: the original's session in a drop copy, otherwise the agent.
     session: [u8; 3],
 }
 
 impl CopyOf {
-    /// The event `back` numbers before the copy, addressed to this session.
+    /// Refers to an original that is `back` events before the copy and addressed to `session`.
     ///
     /// # Panics
-    /// If the session's number does not fit three bytes. Engines do not allow so many.
+    /// If the session id does not fit in three bytes. Engines never allow ids that large.
     #[must_use]
     pub fn new(back: u8, session: SessionId) -> Self {
         let [a, b, c, none] = session.0.to_le_bytes();
@@ -142,7 +155,7 @@ impl CopyOf {
     }
 }
 
-/// An event, checked and read in place.
+/// A validated, zero-copy view of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Event<'a> {
     bytes: &'a [u8],
@@ -155,8 +168,8 @@ impl<'a> Event<'a> {
         Self::with_prelude(prelude::check(bytes)?, bytes)
     }
 
-    /// Like [`Event::read`], for bytes whose checksum this process has checked or written before: it is not
-    /// computed again.
+    /// Like [`Event::read`], but skips the checksum. Use it only for bytes that this process has already
+    /// verified or written itself.
     #[inline]
     pub fn read_verified(bytes: &'a [u8]) -> Result<Self, FrameError> {
         Self::with_prelude(prelude::check_verified(bytes)?, bytes)
@@ -185,7 +198,7 @@ impl<'a> Event<'a> {
         self.header
     }
 
-    /// The position of the command that caused it.
+    /// The log position of the command that produced this event.
     #[must_use]
     pub fn cause(&self) -> Position {
         Position {
@@ -195,7 +208,8 @@ impl<'a> Event<'a> {
         }
     }
 
-    /// The bytes of body and extension, and the attachments. Malformed attachments count as a part of the body, which is invalid then.
+    /// Splits the payload into the body (including any extension) and the attachments. Malformed attachments
+    /// are left in the body, so that decoding the body fails.
     #[inline]
     #[must_use]
     pub fn parts(&self) -> (&'a [u8], Attachments<'a>) {
@@ -217,8 +231,8 @@ impl<'a> Event<'a> {
     }
 }
 
-/// The parts of an event that every engine writes alike: kind, number, cause, addressee and body. Digests
-/// cover them.
+/// Returns the two byte ranges of an event that are identical on every engine, and that digests cover: kind,
+/// event number, originating command, recipient and body.
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.
@@ -228,8 +242,8 @@ pub fn content(bytes: &[u8]) -> (&[u8], &[u8]) {
     (&bytes[4..16], &bytes[CONTENT_AT..])
 }
 
-/// The [recipient](EventHeader::recipient) of an event, and its number there, without any check: for searches through
-/// many events. `bytes` begin with the event.
+/// Returns the [recipient](EventHeader::recipient) and report number of the event at the start of `bytes`.
+/// Skips validation so that scanning many events is cheap.
 #[must_use]
 #[inline]
 pub fn addressee(bytes: &[u8]) -> (SessionId, ReportSeq) {
@@ -239,18 +253,18 @@ pub fn addressee(bytes: &[u8]) -> (SessionId, ReportSeq) {
     }
 }
 
-/// Number, cause and addressee of an event.
+/// The header fields needed to write an event: its number, originating command and recipient.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EventMetadata {
-    /// Its number in the events stream.
+    /// The event's sequence number in the event stream.
     pub outbound: Outbound,
-    /// The position of the command that caused it.
+    /// The log position of the originating command.
     pub cause: Position,
-    /// The timestamp of that command.
+    /// The timestamp of the originating command.
     pub timestamp: Nanos,
-    /// The session that it is addressed to; 0 for none.
+    /// The client session that the event is addressed to; 0 for none.
     pub session: SessionId,
-    /// Its number among that session's events.
+    /// The report number, which counts the events addressed to `session`.
     pub report: ReportSeq,
 }
 
@@ -263,8 +277,8 @@ pub fn mark_copy(bytes: &mut [u8], of: CopyOf) {
     header.copy = of;
 }
 
-/// The index of the last event for the session that sent the command, among all events of the command. The
-/// first event is always for that session, if any is.
+/// Given all events of one command, returns the index of the last one addressed to the session that sent the
+/// command. The first event identifies that session: if the sender gets any event, it gets the first.
 pub fn last_report<'a>(events: impl Iterator<Item = &'a [u8]>) -> Option<usize> {
     let mut found = None;
     for (index, (session, _)) in events.map(addressee).enumerate() {
@@ -277,7 +291,8 @@ pub fn last_report<'a>(events: impl Iterator<Item = &'a [u8]>) -> Option<usize> 
     found.map(|(_, index)| index)
 }
 
-/// Marks a written event as the last one that its command has for its session. [`set_publisher`] must follow.
+/// Flags an event as its command's last for the sending session. Call [`set_publisher`] afterwards to write
+/// the checksum.
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.
@@ -287,7 +302,8 @@ pub fn mark_last_report(bytes: &mut [u8]) {
     header.reserved[0] |= LAST_REPORT;
 }
 
-/// Marks a written event as one that is not the last of its command. [`set_publisher`] must follow.
+/// Flags an event as being followed by more events from the same command. Call [`set_publisher`] afterwards
+/// to write the checksum.
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.
@@ -300,11 +316,11 @@ pub fn mark_continued(bytes: &mut [u8]) {
 /// The engine that publishes an event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PublishingEngine {
-    /// The present epoch.
+    /// The current epoch.
     pub epoch: Epoch,
-    /// Its term.
+    /// The engine's term.
     pub term: Term,
-    /// Its node.
+    /// The engine's node id.
     pub node: NodeId,
 }
 
@@ -318,10 +334,10 @@ pub fn set_publisher(bytes: &mut [u8], engine: PublishingEngine) {
     prelude::seal(bytes);
 }
 
-/// Like [`set_publisher`], and leaves the checksum to [`prelude::seal`].
+/// Like [`set_publisher`], but the caller must write the checksum later with [`prelude::seal`].
 ///
 /// # Panics
-/// As there.
+/// If `bytes` is shorter than a header.
 #[inline]
 pub fn name_publisher(bytes: &mut [u8], engine: PublishingEngine) {
     let (header, _) = EventHeader::mut_from_prefix(bytes).expect("a written event is at least a header long");

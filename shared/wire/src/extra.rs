@@ -1,7 +1,8 @@
-//! The commands of rules 6 and later.
+//! Commands added in rules version 6 and later.
 //!
-//! [`Command`] and [`CommandKind`] are exhaustive, so a new variant would break programs that match them. New kinds go into this
-//! table instead, and [`Frame::command`](crate::Frame::command) reports them as unknown. [`AnyCommand`] reads both tables.
+//! [`Command`] and [`CommandKind`] are exhaustive enums, so a new variant would break downstream code that
+//! matches on them. New kinds go into this table instead, and [`Frame::command`](crate::Frame::command)
+//! reports them as unknown. [`AnyCommand`] decodes both tables.
 
 use crate::bodies::bodies;
 use crate::operators::OperatorAction;
@@ -17,68 +18,72 @@ use crate::{
 use crate::{Command, CommandKind, FrameError, Nanos, Rules};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// A fixed-layout body of this table.
+/// The fixed-layout body of an [`ExtraCommand`].
 pub trait ExtraCommandBody: IntoBytes + Immutable {
-    /// Its kind byte.
+    /// The kind byte that identifies this body type on the wire.
     const KIND: ExtraCommandKind;
 }
 
 bodies! {
-    /// The kind byte of these commands. The ranges are those of [`CommandKind`].
+    /// The kind byte of an [`ExtraCommand`]. Gateways and operators use the same ranges as in
+    /// [`CommandKind`].
     #[non_exhaustive]
     kinds ExtraCommandKind;
-    /// One of these commands, read in place.
+    /// A zero-copy view of a command added in rules version 6 or later.
     #[non_exhaustive]
     views ExtraCommand;
     carried by ExtraCommandBody;
 
-    /// Operations on the ledger, which are [attached](crate::batch::Operations). Each is answered like a request of its own.
+    /// A batch of [attached](crate::batch::Operations) ledger operations. Each operation gets its own
+    /// response.
     0x36 LedgerBatch for "exchange" {
-        /// The session that sends it.
+        /// The client session that sent the request.
         session: SessionId,
-        /// The client's message number.
+        /// The sequence number of the client's message.
         client_seq: u32,
-        /// A number of the client's choice, which comes back in the events.
+        /// A correlation id chosen by the client and echoed in the batch's events.
         token: u64,
     }
 
     /// Enters, changes or cancels quotes. The entries are [attached](crate::quotes::QuoteEntry).
     0x37 MassQuote for "exchange" {
-        /// The session that sends it.
+        /// The client session that sent the request.
         session: SessionId,
-        /// The client's message number.
+        /// The sequence number of the client's message.
         client_seq: u32,
-        /// Comes back in the answer.
+        /// The request's id, echoed in the response.
         id: ClOrdId,
         /// The account of the quotes.
         account: AccountId,
-        /// Sets the participant's protection.
+        /// Sets the participant's market-maker protection.
         protection: Protection,
-        /// What it does.
+        /// Whether to enter quotes, cancel them or only configure protection.
         action: QuoteAction,
         /// Self-trade prevention of the quotes.
         self_trade: SelfTrade,
         /// Whether a quote that would trade at once is rejected.
         post_only: PostOnly,
-        /// The participant may quote again after its quotes were pulled, and its fills are counted from 0.
+        /// Whether to reset market-maker protection, which clears the fill count and lets the participant
+        /// quote again after its quotes were pulled.
         resets_protection: bool,
-        /// The client wants an answer only if something is rejected.
+        /// Whether the client wants a response only if something is rejected.
         is_quiet: bool,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
     }
 
-    /// Has the engine remember the [attached](crate::batch::RecalledId) ids again, for the request that follows. It causes no event.
-    /// Rules 7.
+    /// Reloads the [attached](crate::batch::RecalledId) idempotency keys into the engine, which may have
+    /// evicted them, so that it can deduplicate the request that follows. Produces no event. Since rules
+    /// version 7.
     0x38 RecallIds for "exchange" {
-        /// The session of that request.
+        /// The session that sent the request to be deduplicated.
         session: SessionId,
     }
 
-    /// Takes the time of the log back to the present, after a wrong clock has taken it ahead. It is the only frame whose time stamp
-    /// can be before that of the previous one. It causes no event.
+    /// Rewinds log time to the current time after a faulty clock pushed it into the future. This is the only
+    /// frame whose timestamp may precede the previous frame's. Produces no event.
     0x59 ResetTime {
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
@@ -86,102 +91,104 @@ bodies! {
     0x5A SetReference for "exchange" {
         /// The instrument.
         instrument: InstrumentId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
         /// The price, a multiple of the tick.
         price: Price,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Sets what a participant may do in the ledger beyond its own money. The event is a `VerificationChanged`.
+    /// Sets a participant's ledger privileges, such as granting credit or debiting others' accounts. Produces
+    /// a `VerificationChanged`.
     0x5B SetLedgerRights for "exchange" {
         /// The participant.
         participant: ParticipantId,
-        /// All its rights.
+        /// The complete new set of rights.
         rights: LedgerRights,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Creates an API key with the next free number. The event is a `SessionAssigned`, as for the next two commands.
+    /// Creates an API key with the next free id. Produces a `SessionAssigned`.
     0x5C CreateKey for "exchange" {
-        /// Its owner.
+        /// The owning participant.
         participant: ParticipantId,
-        /// What it may do.
+        /// The key's permissions.
         scopes: Scopes,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// It is valid before this time; 0 for ever.
+        /// When the key expires; 0 if it never does.
         expires: Nanos,
-        /// Its token, which no other key has or had.
+        /// The hash of the key's token, which no other key may ever have used.
         token: TokenHash,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Revokes an API key for good. Its open orders stay.
+    /// Permanently revokes an API key, leaving its orders open. Produces a `SessionAssigned`.
     0x5D RevokeKey for "exchange" {
         /// The key.
         key: SessionId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Lets a session act for all API keys, or ends that.
+    /// Grants or revokes a session's right to act on behalf of any API key. Produces a `SessionAssigned`.
     0x5E TrustSession for "exchange" {
         /// The session.
         session: SessionId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
-        /// The token that its logon must show; [`TokenHash::NONE`] ends the trust.
+        /// The hash of the token that the session must prove at logon. [`TokenHash::NONE`] revokes the trust.
         token: TokenHash,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Creates a participant with the next free number, its first account, and an API key unless `token` is [`TokenHash::NONE`]. The
-    /// account's name is unique, so a repetition creates nothing.
+    /// Creates a participant with the next free id, its first account and, unless `token` is
+    /// [`TokenHash::NONE`], an API key. Account names are unique, so a retry cannot create a duplicate.
     0x70 CreateCustomer for "exchange" {
         /// The participant's name; may be empty.
         name: ParticipantName,
         /// The account's name.
         account: AccountName,
-        /// Whether it may trade.
+        /// The participant's KYC status, which determines whether it may trade.
         verification: Verification,
         /// What the key may do.
         scopes: Scopes,
-        /// The key is valid before this time; 0 for ever.
+        /// When the key expires; 0 if it never does.
         expires: Nanos,
         /// The key's token.
         token: TokenHash,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Opens an account of the ledger for a participant. The event is an `AccountOpened`.
+    /// Opens a ledger account on behalf of a participant. Produces an `AccountOpened`.
     0x71 OpenAccountFor for "exchange" {
-        /// Its owner.
+        /// The owning participant.
         participant: ParticipantId,
         /// Its name.
         account: AccountName,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Creates a session with the next free number, or changes how such a session logs on. The last event is a `SessionNamed`.
+    /// Creates a session with the next free id, or updates the logon settings of a session created this way.
+    /// The last event produced is a `SessionNamed`.
     0x72 SetSession for "exchange" {
-        /// Its owner.
+        /// The owning participant.
         participant: ParticipantId,
         /// Its CompID.
         comp_id: CompId,
-        /// How it logs on.
+        /// The session's FIX version, password hash and default account.
         login: SessionLogin,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
@@ -189,30 +196,34 @@ bodies! {
     0x73 SetMarket for "exchange" {
         /// The instrument.
         instrument: InstrumentId,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Sets the tier of a participant's new orders in every fee schedule. The event is a `VerificationChanged`.
+    /// Sets the fee tier that applies to a participant's new orders in all instruments. Produces a
+    /// `VerificationChanged`.
     0x74 SetFeeTier for "exchange" {
         /// The participant.
         participant: ParticipantId,
         /// The tier.
         tier: u8,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// An instruction, which is attached, waits for a second operator. Its command comes with an [`Approval`](crate::operators::Approval)
-    /// then. The events of this command and the following ones [hold the command](crate::Event::executed). Rules 7.
+    /// Records an attached instruction that awaits a second operator's approval. Once approved, its command
+    /// is logged with an [`Approval`](crate::operators::Approval).
+    ///
+    /// This command and the later ones in this table exist since rules version 7. Their events carry a copy
+    /// of the command in an `Executed` attachment.
     0x75 Propose {
         /// The id of the instruction.
         id: u64,
-        /// When it expires.
+        /// When the proposal expires.
         until: Nanos,
-        /// The kind of its command.
+        /// The kind byte of the proposed command.
         proposed: u8,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
@@ -220,47 +231,47 @@ bodies! {
     0x76 WithdrawProposal {
         /// The id of the instruction.
         id: u64,
-        /// The kind of its command, which decides who may withdraw it.
+        /// The kind byte of the proposed command, which determines who may withdraw the proposal.
         proposed: u8,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Replaces the terms of a customer, or the defaults of all.
+    /// Replaces one customer's quotas and self-trade setting, or the defaults for all customers.
     0x77 SetCustomerTerms for "exchange" {
         /// The customer; 0 for the defaults.
         participant: ParticipantId,
-        /// Its terms.
+        /// The new quotas and self-trade setting.
         terms: CustomerTerms,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 
-    /// Replaces the risk limits of those accounts of customers that have none of their own.
+    /// Replaces the default risk limits, which apply to customer accounts without limits of their own.
     0x78 SetCustomerLimits for "exchange" {
-        /// The instrument; [`InstrumentId::ALL`] for each one that has no such limits.
+        /// The instrument, or [`InstrumentId::ALL`] to cover every instrument without specific defaults.
         instrument: InstrumentId,
         /// The limits.
         limits: RiskLimits,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 }
 
 impl ExtraCommandKind {
-    /// Whether a gateway may send it.
+    /// Whether a gateway may send this command.
     #[must_use]
     pub const fn from_gateway(self) -> bool {
         (self as u8) < 0x40
     }
 }
 
-/// A command of either table.
+/// A command from any rules version: either a [`Command`] or an [`ExtraCommand`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnyCommand<'a> {
-    /// Of rules 1 to 5.
+    /// A command from rules versions 1 to 5.
     Base(Command<'a>),
-    /// Of later rules.
+    /// A command added in rules version 6 or later.
     Extra(ExtraCommand<'a>),
 }
 
@@ -273,7 +284,7 @@ impl<'a> AnyCommand<'a> {
         }
     }
 
-    /// The first rules under which engines execute it.
+    /// The rules version that introduced this command.
     #[must_use]
     pub const fn since(&self) -> Rules {
         match self {
@@ -285,7 +296,7 @@ impl<'a> AnyCommand<'a> {
         }
     }
 
-    /// Whether an operator may order it.
+    /// Whether an operator may issue this command.
     #[must_use]
     pub const fn from_operator(&self) -> bool {
         match self {
@@ -294,7 +305,7 @@ impl<'a> AnyCommand<'a> {
         }
     }
 
-    /// Whether a gateway may send it.
+    /// Whether a gateway may send this command.
     #[must_use]
     pub const fn from_gateway(&self) -> bool {
         match self {
@@ -333,7 +344,7 @@ impl<'a> AnyCommand<'a> {
         }
     }
 
-    /// The name of its kind.
+    /// The name of the command's kind, such as `NewOrder`.
     #[must_use]
     pub fn name(&self) -> String {
         match self {

@@ -1,4 +1,11 @@
-//! The frame of a command. The sequencer stamps it once, and its bytes never change afterwards.
+//! Frames: the entries of the replicated log, each a header followed by one command.
+//!
+//! A gateway writes an unsequenced frame. The sequencer then calls [`stamp`] to fill in the sequence number,
+//! epoch, timestamp and chain hash in place. From then on the bytes never change, so they are sent and stored
+//! without re-encoding.
+//!
+//! The checksum detects corruption within a frame. The chain hash also covers all earlier frames, so
+//! [`Frame::follows`] detects a frame from a divergent log even if it has the expected sequence number.
 
 use crate::command::{Command, CommandBody, CommandKind};
 #[cfg(feature = "exchange")]
@@ -12,9 +19,9 @@ use std::num::NonZeroU64;
 use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// Bytes of a [`FrameHeader`].
+/// The size in bytes of a [`FrameHeader`].
 pub const FRAME_HEADER_LEN: usize = size_of::<FrameHeader>();
-/// Offset of the chain in a frame. The chain's hash skips it.
+/// The offset of the header's `chain` field, which is excluded when computing the chain hash.
 const CHAIN_AT: usize = FRAME_HEADER_LEN - 8;
 
 const _: () = assert!(FRAME_HEADER_LEN == 56 && FRAME_HEADER_LEN < MAX_FRAME_LEN);
@@ -23,40 +30,42 @@ const _: () = assert!(FRAME_HEADER_LEN == 56 && FRAME_HEADER_LEN < MAX_FRAME_LEN
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct FrameHeader {
-    /// CRC-32 over all bytes behind this field.
+    /// The CRC-32 of all bytes after this field.
     pub crc: u32,
-    /// The whole frame in bytes.
+    /// The length of the whole frame, in bytes.
     pub length: u16,
     /// A [`CommandKind`].
     pub kind: u8,
-    /// [`prelude::VERSION`].
+    /// The wire version: [`prelude::VERSION`], or [`prelude::ATTACHED_VERSION`] if there are attachments.
     pub version: u8,
-    /// The number that the sequencer stamped; 0 before.
+    /// The frame's index in the log; 0 until it is sequenced.
     pub sequence: Seq,
-    /// The sequencer's clock at the stamp, which only [`crate::extra::ResetTime`] takes back. Before the stamp: the gateway's clock at
-    /// the arrival of the request.
+    /// The time at which the frame was sequenced. It never decreases, except at a
+    /// [`crate::extra::ResetTime`]. In an unsequenced frame, the time at which the request reached the
+    /// gateway.
     pub timestamp: Nanos,
-    /// The epoch of the stamp; 0 before.
+    /// The epoch in which the frame was sequenced; 0 until then.
     pub epoch: Epoch,
     /// The incarnation of the source.
     pub incarnation: Incarnation,
-    /// The source's number for it, from 1 without gaps within an incarnation; 0 for commands of the
-    /// sequencer.
+    /// The sender's own sequence number, which counts from 1 without gaps in each incarnation. 0 for the
+    /// sequencer's own commands.
     pub source_seq: SourceSeq,
     /// The gateway or sequencer that sent it; [`crate::OPERATORS`] for an operator's command.
     pub source: NodeId,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 6],
-    /// The running hash over all frames up to this one; 0 before the stamp.
+    /// The running hash of the log up to and including this frame; 0 until it is sequenced.
     pub chain: Chain,
 }
 
-/// A frame, checked and read in place.
+/// A validated, zero-copy view of a frame.
 #[derive(Clone, Copy, Debug)]
 pub struct Frame<'a> {
     bytes: &'a [u8],
     header: &'a FrameHeader,
-    /// The chain that it is known to continue.
+    /// The predecessor's chain hash, if this frame was already verified against it. Lets `follows` skip
+    /// rehashing.
     continues: Option<NonZeroU64>,
 }
 
@@ -73,11 +82,11 @@ impl Eq for Frame<'_> {}
 pub struct Origin {
     /// The sending node.
     pub source: NodeId,
-    /// Its incarnation.
+    /// The sending node's incarnation.
     pub incarnation: Incarnation,
-    /// Its number for this command.
+    /// The sending node's own sequence number for this command.
     pub source_seq: SourceSeq,
-    /// Its clock at the arrival of the request.
+    /// When the request arrived, by the sending node's clock.
     pub received: Nanos,
 }
 
@@ -87,14 +96,15 @@ impl<'a> Frame<'a> {
         Self::with_prelude(prelude::check(bytes)?, bytes)
     }
 
-    /// Like [`Frame::read`], for bytes whose checksum this process has checked or written before: it is not
-    /// computed again.
+    /// Like [`Frame::read`], but skips the checksum. Use it only for bytes that this process has already
+    /// verified or written itself.
     #[inline]
     pub fn read_verified(bytes: &'a [u8]) -> Result<Self, FrameError> {
         Self::with_prelude(prelude::check_verified(bytes)?, bytes)
     }
 
-    /// The frame whose [`Frame::bytes`] these are. Nothing is checked again; `None` if they are shorter than a header.
+    /// Rebuilds a view from the result of [`Frame::bytes`], without validating it again. Returns `None` if
+    /// `bytes` is shorter than a header.
     #[inline]
     #[must_use]
     pub fn of_bytes(bytes: &'a [u8]) -> Option<Self> {
@@ -131,7 +141,8 @@ impl<'a> Frame<'a> {
         Position { epoch: self.header.epoch, seq: self.header.sequence, chain: self.header.chain }
     }
 
-    /// The bytes of body and extension, and the attachments. Malformed attachments count as a part of the body, which is invalid then.
+    /// Splits the payload into the body (including any extension) and the attachments. Malformed attachments
+    /// are left in the body, so that decoding the body fails.
     #[inline(always)]
     #[must_use]
     pub fn parts(&self) -> (&'a [u8], Attachments<'a>) {
@@ -146,7 +157,7 @@ impl<'a> Frame<'a> {
         self.parts().1
     }
 
-    /// A copy without attachments, to be shown. Its chain is that of the whole frame.
+    /// Copies the frame without its attachments, for display. The copy keeps the original frame's chain hash.
     #[must_use]
     pub fn without_attachments(&self) -> Vec<u8> {
         let body = self.parts().0;
@@ -169,7 +180,7 @@ impl<'a> Frame<'a> {
         Command::read(kind, body)
     }
 
-    /// The command, also if it is of rules 6 or later.
+    /// Like [`Frame::command`], but also decodes commands added in rules version 6 or later.
     pub fn any_command(&self) -> Result<crate::AnyCommand<'a>, FrameError> {
         crate::AnyCommand::read(self.header.kind, self.parts().0)
     }
@@ -188,8 +199,8 @@ impl<'a> Frame<'a> {
         CommandExtension::read(self.header.kind, self.parts().0)
     }
 
-    /// Whether this frame directly follows `previous`: the number is the next one, the epoch does not fall,
-    /// and the chain continues.
+    /// Whether this frame directly follows `previous`: it has the next sequence number, an equal or higher
+    /// epoch, and a chain hash computed from that of `previous`.
     #[must_use]
     #[inline]
     pub fn follows(&self, previous: Position) -> bool {
@@ -200,8 +211,8 @@ impl<'a> Frame<'a> {
                 || here.chain == chain_of(previous.chain, self.bytes))
     }
 
-    /// The same frame, of which this process has checked or computed before that it continues this chain. [`Frame::follows`] does not
-    /// compute that again.
+    /// Records that this process has already verified (or computed) the frame's chain hash from `previous`,
+    /// so that [`Frame::follows`] can skip rehashing.
     #[must_use]
     #[inline]
     pub fn verified_behind(self, previous: Chain) -> Self {
@@ -209,24 +220,24 @@ impl<'a> Frame<'a> {
     }
 }
 
-/// Writes an unstamped command into `to` and returns its length.
+/// Writes an unsequenced command into `to` and returns its length.
 pub fn write<B: CommandBody>(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, body: &B) -> usize {
     const { assert!(FRAME_HEADER_LEN + size_of::<B>() <= MAX_FRAME_LEN) };
     write_body(to, origin, B::KIND, body.as_bytes())
 }
 
-/// Writes an unstamped command with an encoded body, which is not checked.
+/// Writes an unsequenced command from an already encoded body, without validating the body.
 ///
 /// # Panics
-/// If header and body do not fit a frame.
+/// If the header and body do not fit in a frame.
 pub fn write_body(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, kind: CommandKind, body: &[u8]) -> usize {
     write_any(to, origin, kind as u8, body)
 }
 
-/// Like [`write_body`], for a kind of either table.
+/// Like [`write_body`], but takes a raw kind byte, so it can also write an `ExtraCommand`.
 ///
 /// # Panics
-/// If header and body do not fit a frame.
+/// If the header and body do not fit in a frame.
 #[inline]
 pub fn write_any(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, kind: u8, body: &[u8]) -> usize {
     let length = FRAME_HEADER_LEN + body.len();
@@ -262,11 +273,11 @@ pub fn attach(frame: &mut Vec<u8>, attachments: Attachments<'_>) {
     prelude::seal(frame);
 }
 
-/// Stamps a checked frame in place as the successor of `previous`: number, epoch, time, chain and checksum.
-/// Returns its position.
+/// Sequences a validated frame as the successor of `previous`. Writes the sequence number, epoch, timestamp,
+/// chain hash and checksum in place, and returns the frame's position.
 ///
 /// # Panics
-/// If `bytes` is shorter than a header: the caller has read it as a [`Frame`] before.
+/// If `bytes` is shorter than a header. The caller must already have validated it as a [`Frame`].
 pub fn stamp(bytes: &mut [u8], previous: Position, epoch: Epoch, now: Nanos) -> Position {
     let (header, _) = FrameHeader::mut_from_prefix(bytes).expect("a checked frame is at least a header long");
     header.sequence = previous.seq.next();
@@ -278,7 +289,8 @@ pub fn stamp(bytes: &mut [u8], previous: Position, epoch: Epoch, now: Nanos) -> 
     Position { epoch, seq: previous.seq.next(), chain }
 }
 
-/// XXH3-64 of the whole frame but checksum and chain, seeded with the previous chain.
+/// Computes a frame's chain hash: XXH3-64 of everything except the `crc` and `chain` fields, seeded with the
+/// previous frame's chain hash.
 fn chain_of(previous: Chain, bytes: &[u8]) -> Chain {
     let head = XxHash3_64::oneshot_with_seed(previous.0, &bytes[4..CHAIN_AT]);
     Chain(XxHash3_64::oneshot_with_seed(head, &bytes[FRAME_HEADER_LEN..]))

@@ -1,35 +1,39 @@
-//! The messages of the cluster: frames, commands and events. `docs/internals/wire.md` specifies them byte by byte.
+//! The cluster's wire format: frames, commands and events. `docs/internals/wire.md` specifies it byte by
+//! byte.
 //!
-//! Every message begins with the same 16 bytes, the [`prelude`], so that `bus` and `journal` can transport
-//! and check messages that they do not understand. Behind it follows either a [`frame`] header (a command,
-//! stamped by the sequencer) or an [`event`] header (its result, published by an engine).
+//! Every message starts with the same 16-byte [`prelude`], so that `bus` and `journal` can carry and verify
+//! messages without understanding them. The prelude is the start of either a [`frame`] header (a command,
+//! ordered by the sequencer) or an [`event`] header (a command's result, published by an engine).
 //!
-//! Messages are packed and little endian, and are read in place: a [`Frame`] or an [`Event`] is a checked
-//! view of the bytes, never a copy.
+//! Messages are packed, little endian and read in place: a [`Frame`] or an [`Event`] is a validated view of
+//! the bytes, never a copy.
 //!
-//! Orders, money and all other messages of the exchange need the default feature `exchange`. The cluster builds without it.
+//! Orders, transfers and the exchange's other messages require the default feature `exchange`. The cluster
+//! layer builds without it.
 //!
 //! Invariants:
 //!
-//! - No I/O, no clock, and no allocation but in the caller's buffers.
-//! - Bytes are checked before any field is read from them.
-//! - A position is always epoch, sequence number and chain, never a number alone.
-//! - An event contains everything that its report to the client needs.
+//! - This crate does no I/O, reads no clock, and allocates only in the caller's buffers.
+//! - Bytes are validated before any field is read from them.
+//! - A log position is always an epoch, a sequence number and a chain hash, never a sequence number alone.
+//! - An event contains everything needed to build the client's report.
 //!
 //! # Decisions
 //!
-//! - Bodies are packed structs of typed fields, read in place. Big-endian machines are refused at compile time.
-//! - Prices are integers in units of 10⁻ᵈ, not ticks, so that only the engine knows the tick.
-//! - An id that 20 bytes cannot hold has a hash for its key, and its string is attached. The key is printable, so programs that know no
-//!   strings still have a valid id.
-//! - What has no fixed length is an attachment after the body. So released bodies and plain orders keep their size, and the engine
-//!   repeats a broker's fields without knowing FIX.
-//! - A damaged frame counts as a lost datagram. Any other fault in a frame was there when it was sent, and stops the reader.
-//! - A transfer's legs name all amounts but the last, which makes the sum zero. So six legs and the gateway's word on the id fit into a
-//!   frame.
-//! - A batch causes the released kinds of events, with attachments, unless it asks for [compact](event::compact) ones. Gateways ask only
-//!   where the configuration says so, because programs may rely on a number for each transfer. The old commands are executed as chains of
-//!   one operation.
+//! - Bodies are packed structs of typed fields, read in place. Big-endian targets fail to compile.
+//! - Prices are integers in units of 10⁻ᵈ rather than ticks, so only the engine needs the tick size.
+//! - An id that does not fit in 20 bytes is keyed by its hash, and the full string travels as an attachment.
+//!   The key is printable, so programs that ignore the attachment still see a valid id.
+//! - Variable-length data goes in attachments after the body. Released bodies and simple orders therefore
+//!   keep their size, and the engine can echo a broker's fields without parsing FIX.
+//! - A frame corrupted in transit is treated as a lost datagram. Any other invalid frame was already invalid
+//!   when sent, and stops the reader.
+//! - A multi-leg transfer omits its last amount, which the zero sum implies. That lets six legs and the
+//!   result of the gateway's duplicate check fit in one frame.
+//! - A ledger batch produces the existing event kinds, with attachments, unless it requests
+//!   [compact](event::compact) events. Gateways request them only if configured to, because consumers may
+//!   rely on each transfer having its own event number. Standalone ledger commands execute as linked chains
+//!   of one operation.
 
 #![forbid(unsafe_code)]
 
@@ -85,7 +89,7 @@ pub use {
     long_text::{LongText, LongTextError},
 };
 
-/// The source of operators' commands. No node has this number, and their source numbers never restart.
+/// The source id of operator commands. No real node has this id, and its source sequence numbers never reset.
 pub const OPERATORS: NodeId = NodeId(0);
 
 /// The cluster's id in logs and epochs: XXH3-64 of its name.

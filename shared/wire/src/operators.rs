@@ -1,4 +1,4 @@
-//! Who has given an operator's command, and who has approved it.
+//! Audit data for operator commands: who issued a command and who approved it.
 
 use crate::attachment::Attachment;
 #[cfg(feature = "exchange")]
@@ -18,14 +18,15 @@ pub struct OperatorAction {
     pub why: ReasonText,
 }
 
-/// Comes back in the last event of an operator's command. So its sender finds the result among the events, and the audit trail has the
-/// operator also for commands whose body names none.
+/// An attachment that is echoed in the last event of an operator's command, so that the sender can find the
+/// result in the event stream. It also records the operator for the audit trail when the command's body does
+/// not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct Receipt {
-    /// A random number.
+    /// A random correlation id.
     pub id: u64,
-    /// The operator, and the reason.
+    /// The operator who issued the command, and the reason they gave.
     pub act: OperatorAction,
 }
 
@@ -33,13 +34,14 @@ impl Attachment for Receipt {
     const KIND: AttachmentKind = AttachmentKind::Receipt;
 }
 
-/// The second operator of a command. Supervisors attach it once they have verified both signatures, and it comes back in the last event.
+/// A second operator's approval of a command. Supervisors attach it after verifying both signatures, and it
+/// is echoed in the command's last event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct Approval {
-    /// The id of the instruction, and so of its proposal if it has one.
+    /// The id of the approved instruction, which also identifies its proposal, if any.
     pub id: u64,
-    /// Who has approved it.
+    /// The approving operator.
     pub by: OperatorName,
 }
 

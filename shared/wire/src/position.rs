@@ -1,18 +1,21 @@
-//! Positions in the history.
+//! Positions in the replicated log.
+//!
+//! A sequence number alone is ambiguous, because a new leader may discard uncommitted frames and reuse their
+//! numbers. A [`Position`] therefore adds the epoch (like a Raft term) and a running hash of the log.
 
 use crate::{Chain, Epoch, Seq};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A position in the history: epoch, sequence number and chain. Two logs that hold the same position agree on
-/// every frame up to it, which a number alone does not show.
+/// Identifies a frame by epoch, sequence number and chain hash. Two logs that contain the same position agree
+/// on every frame up to it, which equal sequence numbers alone do not guarantee.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Position {
-    /// The epoch in which the frame was stamped.
+    /// The epoch in which the frame was sequenced.
     pub epoch: Epoch,
-    /// Its sequence number.
+    /// The frame's sequence number.
     pub seq: Seq,
-    /// The running hash up to and including it.
+    /// The running hash of the log up to and including the frame.
     pub chain: Chain,
 }
 

@@ -1,4 +1,7 @@
-//! The first 16 bytes of every message: checksum, length, kind, version, number.
+//! The 16 bytes that start every message: checksum, length, kind, version and sequence number.
+//!
+//! They are enough to delimit a message and detect corruption, so the transport and the log need not
+//! understand message bodies.
 
 use crate::{Attachments, FrameError, MAX_FRAME_LEN, MAX_MESSAGE_LEN};
 use std::sync::LazyLock;
@@ -9,24 +12,25 @@ pub const VERSION: u8 = 2;
 
 /// The version of a message with [attachments](crate::attachment).
 pub const ATTACHED_VERSION: u8 = 3;
-/// Bytes of a [`Prelude`].
+/// The size in bytes of a [`Prelude`].
 pub const PRELUDE_LEN: usize = size_of::<Prelude>();
-/// Kinds from here on are events; below are commands.
+/// The lowest kind byte of an event. Commands have lower kinds.
 pub const FIRST_EVENT_KIND: u8 = 0x80;
 
 /// The fields of a message that `bus` and `journal` need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct Prelude {
-    /// CRC-32 (IEEE) over all bytes behind this field.
+    /// The CRC-32 (IEEE) of all bytes after this field.
     pub crc: u32,
-    /// The whole message in bytes, this prelude included.
+    /// The length of the whole message in bytes, including this prelude.
     pub length: u16,
     /// A [`crate::CommandKind`] or a [`crate::EventKind`].
     pub kind: u8,
     /// [`VERSION`] or [`ATTACHED_VERSION`].
     pub version: u8,
-    /// The number in its stream: a [`crate::Seq`] or an [`crate::Outbound`]; 0 for a command not yet stamped.
+    /// The message's sequence number: a [`crate::Seq`] for a command (0 until it is sequenced) or an
+    /// [`crate::Outbound`] for an event.
     pub number: u64,
 }
 
@@ -40,7 +44,7 @@ pub fn check(bytes: &[u8]) -> Result<&Prelude, FrameError> {
     Ok(prelude)
 }
 
-/// Like [`check`], for a message whose checksum this process has checked before: it is not computed again.
+/// Like [`check`], but skips the checksum, which this process must already have verified.
 #[inline]
 pub(crate) fn check_verified(bytes: &[u8]) -> Result<&Prelude, FrameError> {
     let prelude = peek(bytes)?;
@@ -54,7 +58,8 @@ pub(crate) fn check_verified(bytes: &[u8]) -> Result<&Prelude, FrameError> {
     Ok(prelude)
 }
 
-/// The prelude of a message that other bytes may follow. Only the length field is checked.
+/// Returns the prelude at the start of `bytes`, which may extend past the message. Only the length field is
+/// validated.
 #[inline]
 pub fn peek(bytes: &[u8]) -> Result<&Prelude, FrameError> {
     let Ok((prelude, _)) = Prelude::ref_from_prefix(bytes) else {
@@ -70,7 +75,8 @@ pub fn peek(bytes: &[u8]) -> Result<&Prelude, FrameError> {
     Ok(prelude)
 }
 
-/// The messages that stand back to back in these bytes, up to the first incomplete one. Only their lengths are checked.
+/// Iterates over concatenated messages, stopping at the first incomplete one. Only their lengths are
+/// validated.
 pub fn messages(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let (message, rest) = bytes.split_at_checked(peek(bytes).ok()?.length.into())?;
@@ -79,8 +85,8 @@ pub fn messages(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// Whether a message was damaged in transit, so that a receiver drops it and requests it again. Any other
-/// fault was there when it was sent, and a repetition would not help.
+/// Whether a message was corrupted in transit, in which case the receiver drops it and requests a
+/// retransmission. Any other error was already present at the sender, so retransmitting would not help.
 #[must_use]
 pub fn is_damaged(bytes: &[u8]) -> bool {
     matches!(
@@ -89,7 +95,8 @@ pub fn is_damaged(bytes: &[u8]) -> bool {
     )
 }
 
-/// Splits what follows the header of a message into the body with its extension, and the attachments; `None` if these are malformed.
+/// Splits the bytes after a message's header into the body (including any extension) and the attachments.
+/// Returns `None` if the attachments are malformed.
 #[inline(always)]
 pub(crate) fn split(version: u8, bytes: &[u8]) -> Option<(&[u8], Attachments<'_>)> {
     if version == VERSION { Some((bytes, Attachments::NONE)) } else { split_attached(bytes) }
@@ -103,7 +110,8 @@ fn split_attached(bytes: &[u8]) -> Option<(&[u8], Attachments<'_>)> {
 /// Computes the checksum of a message that is at least as long as a prelude.
 #[inline]
 pub(crate) fn checksum(bytes: &[u8]) -> u32 {
-    // A new hasher asks for six features of the processor, which is a fifth of the work for one message.
+    // Clone a cached hasher: `Hasher::new` checks six CPU features, which is a fifth of the cost of
+    // checksumming a message.
     static HASHER: LazyLock<crc32fast::Hasher> = LazyLock::new(crc32fast::Hasher::new);
     let mut hasher = HASHER.clone();
     hasher.update(&bytes[4..]);

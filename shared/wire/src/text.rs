@@ -1,4 +1,4 @@
-//! Short texts in fields of fixed length: printable ASCII, padded with zeros.
+//! Fixed-length string fields: printable ASCII, padded with zeros.
 
 #[cfg(feature = "exchange")]
 pub use crate::exchange::texts::*;
@@ -25,13 +25,13 @@ pub enum TextError {
     NotPrintable,
 }
 
-/// Displays printable ASCII unchanged, including quotes and backslashes, because callers use the result as data. Other bytes, which no
-/// valid field has, are escaped so that a log line stays one line.
+/// Displays printable ASCII unchanged, including quotes and backslashes, because callers use the result as
+/// data. Other bytes, which no valid field has, are escaped so that a log line stays one line.
 #[derive(Clone, Copy, Debug)]
 pub struct Printable<'a>(pub &'a [u8]);
 
 impl Printable<'_> {
-    /// The bytes that are displayed.
+    /// Iterates over the output bytes, with non-printable input escaped.
     pub(crate) fn bytes(self) -> impl Iterator<Item = u8> {
         self.0.iter().flat_map(|&byte| {
             let (plain, escaped) =
@@ -62,7 +62,7 @@ macro_rules! text {
             /// Length of the field, in characters.
             pub const MAX: usize = $len;
 
-            /// A field with this text.
+            /// Creates the field from `text`, which must be non-empty printable ASCII of at most `MAX` bytes.
             pub fn new(text: &[u8]) -> Result<Self, TextError> {
                 if text.is_empty() {
                     return Err(TextError::Empty);
@@ -106,7 +106,7 @@ macro_rules! text {
     };
 }
 
-/// A text that is shown as its bytes are.
+/// Defines a fixed-length string type whose bytes are displayed directly, without long-id decoding.
 macro_rules! short_text {
     ($(#[$doc:meta])* $name:ident[$len:literal]) => {
         text!($(#[$doc])* $name[$len]);
@@ -125,7 +125,7 @@ short_text!(
     OperatorName[16]
 );
 short_text!(
-    /// An operator's reason, as a text.
+    /// The free-text reason that an operator gives for a command.
     #[derive(Serialize, Deserialize)]
     ReasonText[32]
 );

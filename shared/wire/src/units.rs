@@ -1,4 +1,4 @@
-//! Numbers of the exchange, each with a type of its own so that they cannot be confused.
+//! Newtypes for times, ids and sequence numbers, so that the compiler catches mix-ups.
 
 #[cfg(feature = "exchange")]
 pub use crate::exchange::units::*;
@@ -9,7 +9,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// The longest message (command frame or event) without attachments, in bytes.
 pub const MAX_FRAME_LEN: usize = 256;
 
-/// The longest message that any stream carries, in bytes: one with attachments.
+/// The maximum length of a message with attachments, in bytes. No stream carries anything longer.
 pub const MAX_MESSAGE_LEN: usize = 8_192;
 
 macro_rules! number_type {
@@ -44,15 +44,18 @@ number_type!(
     Outbound(u64)
 );
 number_type!(
-    /// The term of office of one sequencer process. The first is 1; 0 means that none has begun.
+    /// One sequencer process's period as leader, like a Raft term. The first is 1; 0 means that none has
+    /// begun.
     Epoch(u32)
 );
 number_type!(
-    /// The running hash over every frame up to and including one: two logs that agree on it agree on all before it.
+    /// A chain hash: the running hash of the log up to and including a given frame. Logs with the same chain
+    /// hash agree on all earlier frames.
     Chain(u64)
 );
 number_type!(
-    /// The running hash of an engine over positions, commands and events.
+    /// An engine's running hash of positions, commands and events. Engines compare digests to detect
+    /// divergence.
     Digest(u64)
 );
 number_type!(
@@ -60,8 +63,8 @@ number_type!(
     NodeId(u16)
 );
 number_type!(
-    /// An incarnation of a gateway. It rises with each start, so that commands of earlier ones can be
-    /// refused.
+    /// A gateway's incarnation number. It increases on every start, so that commands from earlier
+    /// incarnations can be fenced off.
     Incarnation(u32)
 );
 number_type!(
@@ -77,11 +80,11 @@ number_type!(
     ReportSeq(u32)
 );
 number_type!(
-    /// The term of a hot engine: it rises with each takeover. Equal terms are ordered by node.
+    /// The hot engine's term, which increases with each takeover. Ties are broken by node id.
     Term(u32)
 );
 number_type!(
-    /// A release of the engine's rules, made active by a sequenced command.
+    /// A version of the engine's rules, activated by a command in the log.
     Rules(u32)
 );
 
@@ -111,8 +114,8 @@ impl Nanos {
         Self(self.0.saturating_add(other.0))
     }
 
-    /// The next multiple of the interval. Periodic work that is scheduled like this falls on common moments, and wakes a thread once
-    /// for all of it.
+    /// The first multiple of `interval` after this time. Aligning periodic tasks this way makes their
+    /// deadlines coincide, so one wake-up serves them all.
     #[must_use]
     pub const fn next_period(self, interval: Self) -> Self {
         let latest = self.saturating_add(interval).0;
@@ -143,8 +146,9 @@ impl Outbound {
 }
 
 impl ReportSeq {
-    /// At this number gateways log a client out, and its next logon lets the numbers begin again. Until then the session gets no more drop
-    /// copies: the numbers above are left for the events of its open orders and holds.
+    /// The overflow guard for report numbers. At this value the gateway logs the client out, and the next
+    /// logon restarts the numbering. Until then the session gets no drop copies, which saves the remaining
+    /// numbers for events about its open orders and holds.
     pub const LIMIT: Self = Self(4_000_000_000);
 
     /// The number after this one.

@@ -1,7 +1,9 @@
-//! Compact events: consecutive transfers of a batch under one header, number and checksum. Rules 6.
+//! Compact events, which pack consecutive transfers of a batch under one header, event number and checksum.
+//! Since rules version 6.
 //!
-//! A batch asks for them with [`CompactEvents`](crate::batch::CompactEvents). [`Event::data`] does not know their kind, so a reader that
-//! does not expect one fails instead of missing money. [`Event::try_for_each_part`] gives the transfers as events of the released kind.
+//! A batch opts in with [`CompactEvents`](crate::batch::CompactEvents). [`Event::data`] deliberately rejects
+//! their kind, so an unprepared reader fails instead of silently missing transfers.
+//! [`Event::try_for_each_part`] expands a compact event into ordinary `MoneyTransferred` events.
 
 use super::{CONTINUED, EVENT_HEADER_LEN, Event, EventHeader, EventMetadata, LAST_REPORT, MoneyTransferred};
 use crate::attachment::{HEAD_LEN, TRAILER_LEN};
@@ -16,22 +18,23 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The kind of a compact event.
 pub const KIND: u8 = 0xE0;
-/// The most bytes that a transfer adds to one.
+/// The maximum number of bytes that one transfer adds to a compact event.
 pub const MAX_TRANSFER_LEN: usize = size_of::<Head>() + size_of::<[i128; 4]>() + REFERENCE_LEN;
 
 const REFERENCE_LEN: usize = 16;
-/// The transfers follow the header, the token and the head of their attachment.
+/// The offset of the first transfer, after the event header, the batch token and the attachment header.
 const TRANSFERS_AT: usize = EVENT_HEADER_LEN + size_of::<u64>() + HEAD_LEN;
 const _: () = {
     let transfers = MAX_OPERATIONS_LEN / (batch::OPERATION_HEAD_LEN + size_of::<batch::Transfer>());
     assert!(TRANSFERS_AT + transfers * MAX_TRANSFER_LEN + TRAILER_LEN <= MAX_MESSAGE_LEN);
 };
 
-/// Flags beside [`Step::OWN_CREDIT`]: the amounts have 128 bits instead of 64, and a reference follows them.
+/// Record flags, which share a byte with [`Step::OWN_CREDIT`]. `WIDE` means that amounts have 128 bits
+/// instead of 64; `HAS_REFERENCE` means that a reference follows the amounts.
 const WIDE: u8 = 0x40;
 const HAS_REFERENCE: u8 = 0x80;
 
-/// How each transfer begins.
+/// The fixed-size prefix of each transfer record.
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 struct Head {
@@ -72,7 +75,7 @@ impl<'a> CompactTransfers<'a> {
         (1..=MAX_OPERATIONS).contains(&count).then_some(Self { token, count: count as u8, bytes })
     }
 
-    /// How many there are: at least one.
+    /// The number of transfers, which is at least one.
     #[must_use]
     pub const fn count(self) -> u8 {
         self.count
@@ -88,13 +91,13 @@ impl<'a> CompactTransfers<'a> {
         })
     }
 
-    /// The id of each.
+    /// Iterates over the transfers' ids.
     #[inline]
     pub fn ids(self) -> impl Iterator<Item = ClOrdId> {
         self.records().map(|(head, _)| head.id)
     }
 
-    /// Each as the body and the attachment that an event of its own would have.
+    /// Decodes each transfer into the body and `Step` attachment that it would have as a standalone event.
     #[inline]
     pub fn iter(self) -> impl Iterator<Item = (MoneyTransferred, Step)> {
         self.records().map(move |(head, rest)| {
@@ -129,7 +132,7 @@ impl<'a> CompactTransfers<'a> {
 }
 
 impl<'a> Event<'a> {
-    /// Its transfers, if it is a valid compact event.
+    /// Returns the packed transfers, or `None` if this is not a valid compact event.
     #[inline]
     #[must_use]
     pub fn compact_transfers(&self) -> Option<CompactTransfers<'a>> {
@@ -137,11 +140,12 @@ impl<'a> Event<'a> {
         CompactTransfers::read(body, attachments)
     }
 
-    /// Passes on this event or, if it is compact, a `MoneyTransferred` for each of its transfers. These parts share its number and its
-    /// report number, and [`EventHeader::remaining_parts`] tells them apart.
+    /// Calls `handle` with this event or, for a compact event, with one `MoneyTransferred` per transfer.
+    /// These parts share an event number and a report number; [`EventHeader::remaining_parts`] distinguishes
+    /// them.
     ///
     /// # Errors
-    /// The first one of `handle`.
+    /// Stops at the first error from `handle` and returns it.
     #[inline]
     pub fn try_for_each_part<E>(&self, mut handle: impl FnMut(&Event<'_>) -> Result<(), E>) -> Result<(), E> {
         let Some(transfers) = self.compact_transfers() else { return handle(self) };
@@ -171,7 +175,8 @@ fn write_part<'b>(
     Event::read_verified(&to[..length]).expect("it was just written")
 }
 
-/// Writes a compact event for the batch with this token. It is valid after the first [`append`].
+/// Starts an empty compact event for the batch identified by `token`. The event is not valid until the first
+/// [`append`].
 #[inline]
 pub fn begin(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata, token: u64) {
     super::write_header::<MoneyTransferred>(to, metadata);
@@ -182,11 +187,11 @@ pub fn begin(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata, token: u64) 
     rest[size_of::<u64>()] = AttachmentKind::Transfers as u8;
 }
 
-/// Adds a transfer of the same batch to the compact event at the beginning of `event`, and returns its new length. The transfer has moved
-/// the money at once, and is not part of a chain.
+/// Appends a transfer to the compact event at the start of `event` and returns the new length. The transfer
+/// must belong to the same batch, and be neither a hold nor part of a linked chain.
 ///
 /// # Panics
-/// If `event` has no room for [`MAX_TRANSFER_LEN`] more bytes.
+/// If `event` has no space for [`MAX_TRANSFER_LEN`] more bytes.
 #[inline]
 pub fn append(event: &mut [u8], body: &MoneyTransferred, step: Step) -> usize {
     debug_assert!(body.mode == TransferMode::Immediate && step.has(Step::USES_ID) && { step.back } == 0);

@@ -1,4 +1,7 @@
-//! The events: one table of their bodies, and the types of their fields.
+//! The exchange's event bodies and their field types.
+//!
+//! Each body has a fixed, packed layout and is read in place. Order events carry the order's full state, so
+//! gateways can build execution reports without storing orders.
 
 use crate::bodies::bodies;
 use crate::command::AdoptedHistory;
@@ -34,7 +37,7 @@ pub enum OrderStatus {
     Expired = 6,
 }
 
-/// Why the engine refused a command.
+/// Why the engine rejected a command.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -153,9 +156,9 @@ pub enum RejectReason {
 )]
 #[repr(u8)]
 pub enum Liquidity {
-    /// It was resting and provided liquidity.
+    /// The order was resting and provided liquidity.
     Maker = 1,
-    /// It arrived and took liquidity.
+    /// The order was the aggressor and took liquidity.
     Taker = 2,
     /// It was matched in an auction.
     Auction = 3,
@@ -169,21 +172,21 @@ pub enum Liquidity {
 pub enum CancelReason {
     /// Its owner requested it.
     Requested = 1,
-    /// Immediate or cancel: nothing more to match.
+    /// The unfilled remainder of an immediate-or-cancel order was cancelled.
     ImmediateRemainder = 2,
     /// A market order found no more counterparties.
     NoLiquidity = 3,
-    /// Fill or kill: it could not be filled in whole.
+    /// A fill-or-kill order could not be filled completely.
     FillOrKill = 4,
     /// Its minimum quantity could not be filled on entry.
     MinimumQuantity = 5,
     /// It would have matched another order of its participant (self-trade prevention).
     SelfTrade = 6,
-    /// Its day or its expiry date has ended.
+    /// The order reached the end of its trading day or its expiry time.
     Expired = 7,
-    /// It was for an auction that did not fill it.
+    /// An auction-only order was not completely filled in its auction.
     AuctionRemainder = 8,
-    /// A mass cancel of its owner.
+    /// The order's owner sent a mass cancel.
     MassCancel = 9,
     /// An operator cancelled it.
     Operator = 10,
@@ -209,19 +212,19 @@ pub enum ResponseTo {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct OrderView {
-    /// Its order id; 0 if it was not accepted.
+    /// The exchange's order id; 0 if the order was not accepted.
     pub order: OrderId,
-    /// Its present terms.
+    /// The order's current terms.
     pub terms: Terms,
-    /// Its status.
+    /// The current status.
     pub status: OrderStatus,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 3],
     /// Filled so far (FIX 14).
     pub cum: Qty,
     /// Still open (FIX 151).
     pub leaves: Qty,
-    /// Sum of price times quantity over its fills; divided by `cum` it is FIX 6.
+    /// The sum of price times quantity over the order's fills. Dividing by `cum` gives AvgPx (FIX 6).
     pub notional: Notional,
     /// Its client order id.
     pub cl_ord_id: ClOrdId,
@@ -233,7 +236,7 @@ pub struct OrderView {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct TradeSide {
-    /// The match.
+    /// The trade's id.
     pub trade: TradeId,
     /// The order on this side.
     pub order: OrderId,
@@ -241,23 +244,23 @@ pub struct TradeSide {
     pub instrument: InstrumentId,
     /// The account to trade for.
     pub account: AccountId,
-    /// The order's client order id: the one at the time of the trade, under rules 2 the present one.
+    /// The order's current client order id. Before rules version 2, the id it had at the time of the trade.
     pub cl_ord_id: ClOrdId,
     /// Its side.
     pub side: Side,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 3],
     /// The price.
     pub price: Price,
     /// The quantity.
     pub qty: Qty,
-    /// The fee that its account paid, or received back.
+    /// The fee charged or refunded to this side's account.
     pub fee: Money,
 }
 
 /// A fixed-layout body that an event can carry.
 pub trait EventBody: IntoBytes + Immutable {
-    /// Its kind byte.
+    /// The kind byte that identifies this body type on the wire.
     const KIND: EventKind;
 }
 
@@ -270,36 +273,36 @@ bodies! {
 
     /// A new epoch has begun.
     0x81 EpochStarted {
-        /// Its sequencer.
+        /// The sequencer that leads the new epoch.
         sequencer: NodeId,
-        /// Whether the history before it holds all acknowledged frames.
+        /// Whether the inherited log is known to contain every acknowledged frame.
         adopted: AdoptedHistory,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 5],
     }
-    /// A release of the engine's rules is active.
+    /// A new rules version has taken effect.
     0x83 RulesActivated {
-        /// The release of the rules.
+        /// The rules version that takes effect.
         rules: Rules,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
     }
     /// A gateway's incarnation has begun.
     0x90 GatewayOpened {
         /// The gateway.
         gateway: NodeId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
         /// Its incarnation.
         incarnation: crate::Incarnation,
     }
     /// A session is logged on. One gateway owns it.
     0x91 SessionOpened {
-        /// The gateway that owns it from here on.
+        /// The gateway that now owns the session.
         gateway: NodeId,
-        /// Whether both sides start over at 1.
+        /// Whether both FIX sequence numbers are reset to 1.
         reset: crate::command::ResetSeqNums,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: u8,
         /// The incarnation of that gateway.
         incarnation: crate::Incarnation,
@@ -310,34 +313,35 @@ bodies! {
         gateway: NodeId,
         /// The reason.
         reason: crate::command::LogoutReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 5],
     }
     /// The FIX sequence numbers of a session, for the gateway that logs it on. Precedes [`SessionOpened`].
     0x93 SessionNumbers {
-        /// MsgSeqNum (34) expected next from the client. Its messages from there on have not reached the
-        /// exchange.
+        /// The next MsgSeqNum (34) expected from the client. No message with this or a higher number has
+        /// reached the exchange.
         next_client_seq: u32,
-        /// The last of the session's events that was certainly reported to the client.
+        /// The delivery watermark: the last report known to have been sent to the client.
         told: ReportSeq,
-        /// That report had this MsgSeqNum (34) or a lower one; 0 if there was none since the numbers began at
-        /// 1.
+        /// An upper bound on the MsgSeqNum (34) used for report `told`; 0 if there has been no such report
+        /// since the last sequence reset.
         marked: u64,
         /// The highest MsgSeqNum (34) that a gateway may have used for a message to the client; 0 if none.
         numbered: u64,
-        /// Events after `told` up to here may have been reported too, by a gateway that failed before it
-        /// could record that.
+        /// The last report that may have been sent. Reports after `told` up to this one are in doubt: a
+        /// gateway may have sent them and failed before recording it.
         doubtful: ReportSeq,
-        /// Messages of the client below this MsgSeqNum (34) went to a gateway that failed or was cut off.
-        /// What that gateway answered by itself is not known.
+        /// Client messages below this MsgSeqNum (34) went to a gateway that failed or was partitioned. Any
+        /// responses that the gateway generated locally are unknown.
         orphaned_below: u32,
     }
     /// Both FIX sequence numbers of a session are 1 again, and no gateway owns it. Sent to all gateways.
-    /// Rules 2.
+    /// Since rules version 2.
     0x94 SessionReset {
         /// The session.
         session: SessionId,
-        /// The operator, and the reason; empty for the start of a session day.
+        /// The operator who ordered the reset, and their reason. Empty if the start of a session day caused
+        /// it.
         act: OperatorAction,
     }
     /// An order was accepted.
@@ -345,15 +349,15 @@ bodies! {
         /// The order.
         order: OrderView,
     }
-    /// An order was refused.
+    /// An order was rejected.
     0xA1 Rejected {
-        /// The refused order; its `order` is 0.
+        /// The rejected order. Its order id is 0.
         order: OrderView,
-        /// The earlier order with this client order id if it is a duplicate, else 0.
+        /// For a duplicate client order id, the order that first used it; otherwise 0.
         original: OrderId,
         /// The reason.
         reason: RejectReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
     }
     /// An order was filled, partly or completely. Each side of a match has its own event.
@@ -364,7 +368,7 @@ bodies! {
         last_price: Price,
         /// The quantity of this fill.
         last_qty: Qty,
-        /// The match; both sides have the same.
+        /// The trade's id, which is the same in both sides' fills.
         trade: TradeId,
         /// The order on the other side.
         contra: OrderId,
@@ -372,7 +376,7 @@ bodies! {
         fee: Money,
         /// Whether it provided or took liquidity.
         liquidity: Liquidity,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
     }
     /// An order was cancelled.
@@ -383,7 +387,7 @@ bodies! {
         request: ClOrdId,
         /// The reason.
         reason: CancelReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
     }
     /// An order was changed.
@@ -392,27 +396,27 @@ bodies! {
         order: OrderView,
         /// Its previous client order id.
         orig_cl_ord_id: ClOrdId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
     }
-    /// A cancel or replace was refused.
+    /// A cancel or replace was rejected.
     0xA5 CancelRejected {
         /// Order id of the order that the request names; 0 if there is none.
         order: OrderId,
-        /// The instrument that the client named.
+        /// The instrument given in the client's request.
         instrument: InstrumentId,
-        /// That order's status; `Rejected` if there is no order.
+        /// The target order's status, or `Rejected` if no order was found.
         status: OrderStatus,
         /// The kind of request.
         response_to: ResponseTo,
         /// The reason.
         reason: RejectReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: u8,
         /// Client order id of the request.
         request: ClOrdId,
-        /// Client order id of the order: the present one under rules 2 if there is such an order, else the
-        /// one in the request.
+        /// The target order's current client order id. If no order was found, or before rules version 2, the
+        /// id given in the request.
         orig_cl_ord_id: ClOrdId,
     }
     /// A stop order was triggered.
@@ -420,22 +424,22 @@ bodies! {
         /// The order, as it stands before it is matched.
         order: OrderView,
     }
-    /// The exchange reduced an order without a request, by self-trade prevention.
+    /// Self-trade prevention reduced an order's quantity.
     0xA7 Restated {
         /// The order after the event.
         order: OrderView,
     }
-    /// The status of an open order, in answer to a request.
+    /// The status of an open order, in response to a request.
     0xA8 StatusReported {
-        /// The present order.
+        /// The order's current state.
         order: OrderView,
-        /// The client order id in the request: the order's present one, an earlier one, or that of a request
-        /// to change it.
+        /// The ClOrdID that the client queried: the order's current one, an earlier one, or that of a cancel
+        /// or replace request for it.
         asked: ClOrdId,
         /// Client order id of the request; empty if there is none.
         request: ClOrdId,
     }
-    /// The final status of a finished order, in answer to a request.
+    /// The final status of a finished order, in response to a request.
     0xA9 DoneReported {
         /// Its order id.
         order: OrderId,
@@ -445,11 +449,11 @@ bodies! {
         side: Side,
         /// Its final status.
         status: OrderStatus,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
         /// Filled quantity (FIX 14).
         cum: Qty,
-        /// As in [`OrderView`].
+        /// The sum of price times quantity over the order's fills, as in [`OrderView`].
         notional: Notional,
         /// Its last client order id.
         cl_ord_id: ClOrdId,
@@ -458,25 +462,25 @@ bodies! {
         /// Client order id of the request; empty if there is none.
         request: ClOrdId,
     }
-    /// A status request was refused.
+    /// A status request was rejected.
     0xAA StatusRejected {
-        /// The instrument that the client named.
+        /// The instrument given in the client's request.
         instrument: InstrumentId,
-        /// The side that the client named.
+        /// The side given in the client's request.
         side: Side,
         /// The reason; [`RejectReason::UnknownOrder`] if the session has not used the client order id in this
         /// trading day.
         reason: RejectReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
         /// The client order id in the request.
         asked: ClOrdId,
         /// Client order id of the request; empty if there is none.
         request: ClOrdId,
     }
-    /// The status of one open order, in answer to a mass status request.
+    /// The status of one open order, in response to a mass status request.
     0xAB MassStatusReported {
-        /// The present order.
+        /// The order's current state.
         order: OrderView,
         /// Client order id of the request.
         request: ClOrdId,
@@ -489,14 +493,14 @@ bodies! {
     0xB0 TradeBusted {
         /// This side of the trade as it was.
         trade: TradeSide,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// A trade was corrected. Each side has its own event.
     0xB1 TradeCorrected {
         /// This side of the trade as it is now.
         trade: TradeSide,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// A mass cancel is complete. The events of the cancelled orders precede it.
@@ -505,103 +509,103 @@ bodies! {
         request: ClOrdId,
         /// How many orders it cancelled.
         count: u32,
-        /// Which orders it was for.
+        /// The scope given in the request.
         scope: MassScope,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
     }
-    /// A mass cancel was refused.
+    /// A mass cancel was rejected.
     0xB3 MassCancelRejected {
         /// Client order id of the request.
         request: ClOrdId,
-        /// Which orders it was for.
+        /// The scope given in the request.
         scope: MassScope,
         /// The reason.
         reason: RejectReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
     }
-    /// A mass status request was refused.
+    /// A mass status request was rejected.
     0xB4 MassStatusRejected {
         /// Client order id of the request.
         request: ClOrdId,
-        /// The instrument that the client named, if the scope is one.
+        /// The requested instrument, when `scope` is `Instrument`.
         instrument: InstrumentId,
-        /// Which orders it was for.
+        /// The scope given in the request.
         scope: MassScope,
         /// The reason; [`RejectReason::UnknownOrder`] if there is no order.
         reason: RejectReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
     }
-    /// An account of the ledger was opened. Rules 3.
+    /// A ledger account was opened. Since rules version 3.
     0xB8 AccountOpened {
-        /// Its number.
+        /// The account's numeric id.
         account: AccountId,
-        /// Its participant.
+        /// The owning participant.
         participant: ParticipantId,
         /// Its name.
         name: AccountName,
         /// Id of the request.
         request: ClOrdId,
     }
-    /// Money was transferred, or withheld for a transfer. Rules 3.
+    /// Money was transferred, or reserved by a hold. Since rules version 3.
     0xB9 MoneyTransferred {
         /// Id of the transfer.
         id: ClOrdId,
-        /// The account that pays.
+        /// The account to debit (the payer).
         debit: AccountId,
-        /// The account that receives.
+        /// The account to credit (the payee).
         credit: AccountId,
         /// The currency.
         currency: CurrencyId,
-        /// As in the command.
+        /// Client-defined data, echoed from the request.
         code: u16,
-        /// Whether the money was moved or withheld.
+        /// Whether the money was transferred immediately or placed on hold.
         mode: TransferMode,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The amount that was moved or withheld.
+        /// The amount transferred or placed on hold.
         amount: Money,
-        /// Available balance of the account that pays, after it.
+        /// The debit account's available balance after this event.
         debit_available: Money,
-        /// Withheld balance of the account that pays, after it.
+        /// The debit account's reserved balance after this event.
         debit_withheld: Money,
-        /// Available balance of the account that receives, after it.
+        /// The credit account's available balance after this event.
         credit_available: Money,
         /// When the hold expires; 0 for never.
         expires: Nanos,
-        /// As in the command.
+        /// Client-defined data, echoed from the request.
         reference: [u8; 16],
     }
-    /// A hold has ended. Rules 3.
+    /// A hold was posted, was voided or expired. Since rules version 3.
     0xBA HoldResolved {
         /// Id of the request; empty if the hold has expired.
         id: ClOrdId,
-        /// Id of the transfer that withheld the money.
+        /// The id of the transfer that placed the hold.
         hold: ClOrdId,
-        /// The account that pays.
+        /// The account to debit (the payer).
         debit: AccountId,
-        /// The account that receives.
+        /// The account to credit (the payee).
         credit: AccountId,
         /// The currency.
         currency: CurrencyId,
-        /// How it has ended.
+        /// Whether the hold was posted, was voided or expired.
         action: HoldAction,
-        /// Zero, but for the first byte under rules 4: [`HoldResolved::refusal`].
+        /// Since rules version 4, the first byte holds [`HoldResolved::refusal`]. The rest is zero.
         reserved: [u8; 5],
         /// The amount that was moved.
         posted: Money,
-        /// The amount that is available again.
+        /// The amount released back to the debit account's available balance.
         released: Money,
-        /// Available balance of the account that pays, after it.
+        /// The debit account's available balance after this event.
         debit_available: Money,
-        /// Withheld balance of the account that pays, after it.
+        /// The debit account's reserved balance after this event.
         debit_withheld: Money,
-        /// Available balance of the account that receives, after it.
+        /// The credit account's available balance after this event.
         credit_available: Money,
     }
-    /// One leg of a transfer with several. Rules 3.
+    /// One leg of a multi-leg transfer was posted. Since rules version 3.
     0xBB LegPosted {
         /// Id of the transfer.
         id: ClOrdId,
@@ -613,14 +617,14 @@ bodies! {
         nth: u8,
         /// Number of legs.
         total: u8,
-        /// What the account has received; below zero: what it has paid.
+        /// The leg's amount: positive for a credit, negative for a debit.
         amount: Money,
-        /// Available balance of the account after it.
+        /// The account's available balance after this leg.
         available: Money,
-        /// Withheld balance of the account after it.
+        /// The account's reserved balance after this leg.
         withheld: Money,
     }
-    /// A request to the ledger was refused, and has changed nothing. Rules 3.
+    /// A request to the ledger was rejected, and has changed nothing. Since rules version 3.
     0xBC TransferRejected {
         /// Id of the request.
         id: ClOrdId,
@@ -628,53 +632,54 @@ bodies! {
         kind: u8,
         /// The reason.
         reason: RejectReason,
-        /// Index of the leg that is refused, from 1; 0 for the whole request.
+        /// Index of the leg that is rejected, from 1; 0 for the whole request.
         leg: u8,
-        /// Zero.
+        /// Since rules version 6, holds [`TransferRejected::detail`]; 0 if there is none.
         reserved: u8,
-        /// Number of the first command with this id; 0 if this is the first.
+        /// The sequence number of the command that first used this id; 0 if this is the first use.
         first: Seq,
     }
-    /// The participant has sent a request again that was executed before. It was not executed again. Rules 3.
+    /// The response to an idempotent retry: the request had already succeeded and was not executed again.
+    /// Since rules version 3.
     0xBD TransferRepeated {
         /// Id of the request.
         id: ClOrdId,
         /// The kind of the command.
         kind: u8,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The amount that the first request has moved or withheld.
+        /// The amount that the original request transferred or placed on hold.
         amount: Money,
-        /// Number of the first command with this id.
+        /// The sequence number of the command that first used this id.
         first: Seq,
     }
-    /// Money was withheld for an account of another cluster. Rules 4.
+    /// Money was reserved for a cross-cluster transfer. Since rules version 4.
     0xBE MoneySent {
         /// Id of the transfer.
         id: ClOrdId,
-        /// The account that pays.
+        /// The account to debit (the payer).
         debit: AccountId,
-        /// The account that receives the money here and stands for the other cluster.
+        /// The local transit account, which represents the destination cluster and is credited on posting.
         via: AccountId,
         /// The participant that has sent it.
         participant: ParticipantId,
-        /// The account that receives it there.
+        /// The account to credit in the destination cluster.
         credit: AccountName,
         /// The currency.
         currency: CurrencyId,
-        /// As in the command.
+        /// Client-defined data, echoed from the request.
         code: u16,
         /// The amount.
         amount: Money,
-        /// Available balance of the account that pays, after it.
+        /// The debit account's available balance after this event.
         debit_available: Money,
-        /// Withheld balance of the account that pays, after it.
+        /// The debit account's reserved balance after this event.
         debit_withheld: Money,
-        /// As in the command.
+        /// Client-defined data, echoed from the request.
         reference: [u8; 16],
     }
-    /// Money that was sent to another cluster is posted or voided. The sender's [`HoldResolved`] precedes it.
-    /// Rules 4.
+    /// A cross-cluster transfer was posted or voided. Follows the [`HoldResolved`] addressed to the payer.
+    /// Since rules version 4.
     0xBF SentResolved {
         /// Id of the request.
         id: ClOrdId,
@@ -684,7 +689,7 @@ bodies! {
         participant: ParticipantId,
         /// Whether it was posted or voided.
         action: HoldAction,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: u8,
         /// The currency.
         currency: CurrencyId,
@@ -693,16 +698,16 @@ bodies! {
     }
     /// An instrument was defined.
     0xC0 InstrumentDefined {
-        /// Its definition.
+        /// The instrument's definition.
         terms: InstrumentTerms,
     }
-    /// An administrative command was refused.
+    /// An administrative command was rejected.
     0xC1 AdministrationRefused {
         /// The kind of the command.
         kind: u8,
         /// The reason.
         reason: RejectReason,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 6],
     }
     /// An instrument has changed its trading phase.
@@ -713,63 +718,63 @@ bodies! {
         phase: Phase,
         /// The previous phase.
         before: Phase,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// An instrument's bands changed.
     0xC3 BandsChanged {
         /// The instrument.
         instrument: InstrumentId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
-        /// The present values.
+        /// The current values.
         bands: Bands,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// An instrument's lead market maker changed.
     0xC4 LeadChanged {
         /// The instrument.
         instrument: InstrumentId,
-        /// The present lead market maker.
+        /// The current lead market maker.
         lead: LeadMarketMaker,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// A currency was defined.
     0xC5 CurrencyDefined {
-        /// Its number.
+        /// The currency's numeric id.
         currency: CurrencyId,
-        /// Digits behind the point of its unit.
+        /// The number of decimal places in the currency's amounts.
         decimals: u8,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 5],
-        /// Its code.
+        /// The currency code, such as `USD`.
         code: CurrencyCode,
     }
     /// A participant was defined.
     0xC6 ParticipantDefined {
-        /// Its number.
+        /// The participant's numeric id.
         participant: ParticipantId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
         /// Its name.
         name: ParticipantName,
     }
     /// An account was defined.
     0xC7 AccountDefined {
-        /// Its number.
+        /// The account's numeric id.
         account: AccountId,
-        /// Its participant.
+        /// The owning participant.
         participant: ParticipantId,
     }
     /// A session was assigned to a participant.
     0xC8 SessionAssigned {
         /// The session.
         session: SessionId,
-        /// Its participant.
+        /// The owning participant.
         participant: ParticipantId,
     }
     /// Money was deposited or withdrawn.
@@ -780,15 +785,15 @@ bodies! {
         currency: CurrencyId,
         /// Deposit or withdrawal.
         direction: Transfer,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: u8,
         /// The amount.
         amount: Money,
-        /// Available balance after it.
+        /// The available balance after the deposit or withdrawal.
         available: Money,
-        /// Amount withheld for its open orders.
+        /// The account's reserved balance.
         withheld: Money,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Shares were deposited or withdrawn.
@@ -799,26 +804,27 @@ bodies! {
         instrument: InstrumentId,
         /// Deposit or withdrawal.
         direction: Transfer,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
         /// The quantity.
         qty: Qty,
-        /// The account's position after it, including what is withheld.
+        /// The account's resulting position, including reserved shares.
         position: i64,
-        /// Amount withheld for its open orders.
+        /// The quantity reserved for the account's open orders.
         withheld: Qty,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// The limits of an account changed.
     0xCB LimitsChanged {
         /// The account.
         account: AccountId,
-        /// The instrument; [`InstrumentId::ALL`] for all without limits of their own.
+        /// The instrument, or [`InstrumentId::ALL`] for the default that covers instruments without specific
+        /// limits.
         instrument: InstrumentId,
-        /// The present values.
+        /// The current values.
         limits: RiskLimits,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// A participant was stopped or allowed to trade again. The events of the cancelled orders precede it.
@@ -827,142 +833,142 @@ bodies! {
         participant: ParticipantId,
         /// Whether the participant may trade.
         trading: Trading,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// An operator's mass cancel is complete. The events of the cancelled orders precede it.
     0xCD MassCancelledFor {
-        /// Which orders it was for.
+        /// The scope given in the request.
         scope: MassScope,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The subject of the command.
+        /// The id of the session, account, instrument or participant that `scope` selected.
         subject: u32,
         /// How many orders it cancelled.
         count: u32,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved2: [u8; 4],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// The trading day has ended.
     0xCE DayEnded {
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// An auction has found its price. The fills follow.
     0xCF AuctionUncrossed {
         /// The instrument.
         instrument: InstrumentId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
         /// The auction price.
         price: Price,
         /// The traded quantity.
         qty: Qty,
     }
-    /// The verification status of a participant has changed. The events of the orders cancelled for that
-    /// precede it.
+    /// A participant's KYC status changed. The events for any resulting order cancellations precede this one.
     0xD0 VerificationChanged {
         /// The participant.
         participant: ParticipantId,
-        /// The present status.
+        /// The current status.
         verification: Verification,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// The trading permission of an account has changed.
     0xD1 PermissionChanged {
         /// The account.
         account: AccountId,
-        /// The instrument; [`InstrumentId::ALL`] for all without a permission of their own.
+        /// The instrument, or [`InstrumentId::ALL`] for the default that covers instruments without a
+        /// specific permission.
         instrument: InstrumentId,
-        /// The present permission.
+        /// The current permission.
         permission: Permission,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
     /// Drop copies of a session were started or ended.
     0xD2 DropCopyChanged {
-        /// The session that receives them.
+        /// The session that receives the drop copies.
         session: SessionId,
-        /// Whose reports: those of a session, an account or a participant.
+        /// Whether `subject` is a session, an account or a participant.
         scope: MassScope,
         /// Whether copies are sent.
         copies: DropCopy,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
-        /// That session, account or participant.
+        /// The id of the session, account or participant whose execution reports are copied.
         subject: u32,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// The CompID of a session has changed. Rules 2.
+    /// The CompID of a session has changed. Since rules version 2.
     0xD3 SessionNamed {
         /// The session.
         session: SessionId,
         /// The CompID (FIX 49); empty if it was removed.
         comp_id: CompId,
     }
-    /// A new trading day has begun. Rules 2.
+    /// A new trading day has begun. Since rules version 2.
     0xD4 TradingDayBegan {
-        /// Its beginning: the time of the command that ended the previous day.
+        /// When the day began: the timestamp of the command that ended the previous day.
         since: Nanos,
     }
-    /// What an account may do with its money has changed. Rules 3.
+    /// An account's permission to send, receive or overdraw changed. Since rules version 3.
     0xD5 AccountStatusChanged {
         /// The account.
         account: AccountId,
-        /// Its status.
+        /// The current status.
         status: AccountStatus,
-        /// Whether transfers may take it below zero.
+        /// Whether transfers may overdraw the account.
         overdraft: Overdraft,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// A limit of the engines was raised. Rules 4.
+    /// One of the engines' capacity limits was raised. Since rules version 4.
     0xD6 LimitRaised {
         /// The limit.
         limit: EngineLimit,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 3],
-        /// Its present value.
+        /// The new value of the limit.
         value: u32,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// An account is in another cluster from now on, or was before. There is one such event for each currency of the account, with what
-    /// is still here. Rules 5.
+    /// An account has moved to another cluster, by this command or an earlier one. One event per currency
+    /// reports the balance that remains in this cluster. Since rules version 5.
     0xD7 AccountMoved {
         /// The account.
         account: AccountId,
-        /// The account that stands for the other cluster here.
+        /// The local transit account that represents the destination cluster.
         via: AccountId,
         /// The currency; 0 for an account that never had money.
         currency: CurrencyId,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
-        /// What could not be sent, or has come back.
+        /// The money that could not be forwarded, or that the destination cluster returned.
         available: Money,
-        /// What is on its way, or held for others.
+        /// The money that is in flight to the destination cluster or reserved by holds.
         withheld: Money,
-        /// The operator, and the reason.
+        /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
 }
 
 impl EventData<'_> {
-    /// The account of an execution report, which is about an order or a trade; `None` for other events,
-    /// including answers to status requests. A refused order has no account, since its sender may have named
-    /// any.
+    /// Returns the account if this event is an execution report about an order or trade, and `None` for other
+    /// events, including status responses. A rejected order yields account 0, because its sender could have
+    /// specified anyone's account.
     #[must_use]
     pub fn execution(&self) -> Option<AccountId> {
         match self {

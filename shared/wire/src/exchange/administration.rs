@@ -1,19 +1,21 @@
-//! What is attached to operators' commands and their events from rules 7 on.
+//! Attachments for operator commands and their events. Since rules version 7.
 
 use crate::attachment::{Attachment, attachments};
 use crate::{AccountId, AttachmentKind, Attachments, CurrencyId, InstrumentId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 attachments! {
-    /// A new currency or instrument gets the first free number from that of its command on. Always 1.
+    /// Asks the engine to give a new currency or instrument the first free id at or above the one in the
+    /// command. The value is always 1.
     FirstFree(u8);
-    /// A bust or correction is rejected if it would leave a [`Debt`]. Always 1.
+    /// Asks the engine to reject a bust or correction that would create a [`Debt`]. The value is always 1.
     UnlessDebt(u8);
-    /// A change of phase leaves halted instruments halted, as a step of the calendar does. Always 1.
+    /// Makes an operator's phase change leave halted instruments halted, as a scheduled change does. The
+    /// value is always 1.
     KeepHalts(u8);
 }
 
-/// The money or the shares of an account.
+/// Identifies one of an account's cash or share balances.
 #[derive(
     Clone,
     Copy,
@@ -32,7 +34,7 @@ attachments! {
 pub struct Balance {
     /// The account.
     pub account: AccountId,
-    /// 0 for shares.
+    /// The currency of a cash balance; 0 for a share balance.
     pub currency: CurrencyId,
     /// The instrument of the shares; 0 for money.
     pub instrument: InstrumentId,
@@ -44,12 +46,14 @@ pub struct Balance {
 pub struct Debt {
     /// The balance.
     pub of: Balance,
-    /// How much is missing, in the smallest unit. What open orders and holds reserve does not count as available.
+    /// The shortfall, in the smallest unit. Amounts reserved for open orders and holds do not count as
+    /// available.
     pub amount: i128,
 }
 
 impl Debt {
-    /// Those of an event: a `LimitRaised` that ends a bust or correction and changes no limit, or its rejection under [`UnlessDebt`].
+    /// Returns the debts attached to an event. They appear on the no-op `LimitRaised` that concludes a bust
+    /// or correction, or on a rejection caused by [`UnlessDebt`].
     #[must_use]
     pub fn all_of(attached: Attachments<'_>) -> &[Self] {
         attached

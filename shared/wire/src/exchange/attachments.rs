@@ -1,4 +1,4 @@
-//! Attachments of orders and auctions that have one value.
+//! Single-value attachments for orders and auctions.
 
 use crate::attachment::{Attachment, AttachmentKind};
 use crate::auction::{Call, PriceControls};
@@ -23,25 +23,29 @@ macro_rules! attachments {
 pub(crate) use attachments;
 
 attachments! {
-    /// A new order is for so much money, without fees (FIX 152). The engine computes its quantity.
+    /// Sizes a new order by cash amount, excluding fees (CashOrderQty, FIX 152). The engine computes the
+    /// quantity.
     Amount(Money);
-    /// A sell order is a short sale: its Side (54) in FIX, `5` or `6`.
+    /// Marks a sell order as a short sale. Holds the FIX Side (54): `5` or `6`.
     ShortSale(u8);
-    /// The order that a cancel or replace names by its number (FIX 37).
+    /// Identifies the target of a cancel or replace by OrderID (FIX 37).
     NamedOrder(OrderId);
-    /// A mass cancel takes effect after so many milliseconds, unless another such request comes before. 0 calls it off.
+    /// Turns a mass cancel into a dead man's switch that fires after this many milliseconds, unless another
+    /// such request arrives first. 0 disarms it.
     CancelAfter(u32);
     /// The instrument's last price after a bust or correction; 0 if no trade stands.
     LastPrice(Price);
-    /// With [`CancelAfter`]: the switch is that of the session that sends the request, beside the one of the orders' owner. Always 1.
+    /// With [`CancelAfter`], selects the sending session's own dead man's switch, which is independent of the
+    /// order owner's. The value is always 1.
     OwnSwitch(u8);
-    /// A logon that resets the message numbers also lets the report numbers begin at 1, if all reports are delivered. Always 1.
+    /// On a logon that resets sequence numbers, also restarts report numbers at 1, provided that all reports
+    /// have been delivered. The value is always 1.
     Renumber(u8);
-    /// A mass cancel of a whole participant also turns the participant's own kill switch on (1), or only turns it off (0). Comes back in
-    /// the answer.
+    /// Controls a participant's self-service kill switch in a participant-wide mass cancel: 1 cancels and
+    /// engages the switch, 0 only releases it. Echoed in the response.
     KillSwitch(u8);
-    /// In a `BandsChanged` that changes nothing else: the quantity of the instrument's market buys that its auction would leave out, since
-    /// they cannot pay. Rules 7.
+    /// The quantity of market buys that an instrument's auction would exclude for lack of funds. Attached to
+    /// an otherwise unchanged `BandsChanged`. Since rules version 7.
     UnfundedBuys(Qty);
 }
 

@@ -1,10 +1,11 @@
-//! What keeps a market orderly: price corridors, and the timing of auctions (docs/internals/matching.md, sections 3 and 5). Rules 6.
+//! Volatility controls: price corridors and the timing of auction call phases. Since rules version 6; see
+//! `docs/internals/matching.md`, sections 3 and 5.
 
 use crate::{Chain, InstrumentId, Nanos, Price};
 use twox_hash::XxHash3_64;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// How far a price may lie from a reference price, in hundredths of a percent; 0 for any distance.
+/// The maximum deviation from a reference price, in basis points; 0 for no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(transparent)]
 pub struct Corridor(pub u16);
@@ -13,7 +14,8 @@ impl Corridor {
     /// A hundred percent.
     pub const WIDEST: Self = Self(10_000);
 
-    /// The lowest and the highest price within it. Without a reference price, all prices are.
+    /// Returns the lowest and highest prices in the corridor around `reference`. Without a reference price,
+    /// the range is unbounded.
     #[must_use]
     pub const fn around(self, reference: Price) -> (Price, Price) {
         if self.0 == 0 || reference.0 == 0 {
@@ -24,32 +26,33 @@ impl Corridor {
     }
 }
 
-/// An instrument's corridors, and how its auctions end. Each is off at 0.
+/// An instrument's price corridors and auction timing. A value of 0 disables the setting.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[repr(C, packed)]
 pub struct PriceControls {
-    /// Around the price of the last auction: no continuous trade lies outside.
+    /// Limits continuous trades to a range around the last auction price.
     pub static_corridor: Corridor,
-    /// Around the reference price before a command: no continuous trade lies outside.
+    /// Limits continuous trades to a range around the reference price that applied before the current
+    /// command.
     pub dynamic_corridor: Corridor,
-    /// Around the reference price: an auction with a price outside is extended.
+    /// An auction is extended if its price would fall outside this range around the reference price.
     pub auction_corridor: Corridor,
-    /// How often a call is extended at most.
+    /// The maximum number of times that an auction's call phase is extended.
     pub extensions: u8,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: u8,
     /// The length of the call after a volatility interruption, in milliseconds.
     pub interruption_ms: u32,
     /// The length of an extension, in milliseconds.
     pub extension_ms: u32,
-    /// A call ends at a random moment within so many milliseconds after its time.
+    /// The maximum random delay added to the scheduled end of a call phase, in milliseconds.
     pub random_end_ms: u32,
 }
 
 impl PriceControls {
-    /// The longest of the durations: an hour.
+    /// The upper limit for each duration setting: one hour.
     pub const MAX_MS: u32 = 3_600_000;
 
     /// Whether continuous trading has a corridor.
@@ -58,7 +61,7 @@ impl PriceControls {
         self.static_corridor.0 != 0 || self.dynamic_corridor.0 != 0
     }
 
-    /// Whether the values are in range, and interruptions and extensions have a length.
+    /// Whether all values are in range, and interruptions and extensions have a non-zero duration if enabled.
     #[must_use]
     pub fn is_valid(&self) -> bool {
         let corridors = [self.static_corridor, self.dynamic_corridor, self.auction_corridor];
@@ -71,15 +74,15 @@ impl PriceControls {
             && self.reserved == 0
     }
 
-    /// By how much a call outlasts its time. It follows from the chain of the command that sets the time, which members never see and
-    /// every replay has.
+    /// The pseudo-random delay added to the end of a call phase. It is seeded by the chain hash of the
+    /// command that schedules the end. Traders never see that hash, but every replay reproduces it.
     #[must_use]
     pub fn random_delay(&self, chain: Chain, instrument: InstrumentId) -> Nanos {
         let random = XxHash3_64::oneshot_with_seed(chain.0, &instrument.0.to_le_bytes());
         Nanos(random % (Nanos::from_millis(self.random_end_ms.into()).0 + 1))
     }
 
-    /// The most by which a call outlasts its time, with all extensions.
+    /// The longest that a call phase can run past its scheduled end, including all extensions.
     #[must_use]
     pub const fn longest_delay(&self) -> Nanos {
         let (extension, random) = (self.extension_ms as u64, self.random_end_ms as u64);
@@ -87,16 +90,16 @@ impl PriceControls {
     }
 }
 
-/// Why a call has a new end.
+/// Why an auction's call phase was given a new end time.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[non_exhaustive]
 #[repr(u8)]
 pub enum CallReason {
-    /// A trade would have left a corridor.
+    /// A trade would have occurred outside a price corridor.
     VolatilityInterruption = 1,
-    /// The calendar's time for the auction has come.
+    /// The auction's scheduled time was reached, and the random delay has begun.
     RandomEnd = 2,
     /// The auction price would lie outside the auction corridor.
     PriceExtension = 3,
@@ -105,7 +108,7 @@ pub enum CallReason {
 }
 
 impl CallReason {
-    /// For people.
+    /// A human-readable description of the reason.
     #[must_use]
     pub const fn text(self) -> &'static str {
         match self {
@@ -117,7 +120,8 @@ impl CallReason {
     }
 }
 
-/// When a call ends by itself. It is attached to a `PhaseChanged`, whose phase is the one before unless trading was interrupted.
+/// Tells when an auction's call phase will end automatically. Attached to a `PhaseChanged`, whose old and new
+/// phases are equal unless trading was interrupted.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -125,9 +129,9 @@ impl CallReason {
 pub struct Call {
     /// The reason.
     pub reason: CallReason,
-    /// How often the call was extended.
+    /// The number of extensions so far.
     pub extensions: u8,
-    /// The call ends no sooner. Members may know this.
+    /// The earliest time at which the call phase can end. This may be disclosed to traders.
     pub earliest: Nanos,
     /// The call ends with the first command at or after this time. Members must not learn it in advance.
     pub ends: Nanos,

@@ -10,11 +10,11 @@ const EPOCH: u64 = 719_468;
 /// A date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Date {
-    /// From 1970 on.
+    /// The year, 1970 or later.
     pub year: u16,
-    /// From 1 on.
+    /// The month, 1 to 12.
     pub month: u8,
-    /// From 1 on.
+    /// The day of the month, starting at 1.
     pub day: u8,
 }
 
@@ -33,7 +33,7 @@ impl Date {
         let month = if shifted < 10 { shifted + 3 } else { shifted - 9 };
         let year = year_of_era + era * 400 + u64::from(month <= 2);
         let day = of_year - (153 * shifted + 2) / 5 + 1;
-        // A time in nanoseconds lies before the year 2555.
+        // The year fits in a `u16`: a `u64` nanosecond timestamp cannot reach the year 2555.
         Self { year: year as u16, month: month as u8, day: day as u8 }
     }
 

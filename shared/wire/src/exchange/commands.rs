@@ -1,4 +1,4 @@
-//! The values in the exchange's commands.
+//! Field types used in the exchange's commands.
 
 pub use crate::terms::{
     AccountStatus, Algorithm, AmountRule, Bands, CancelOnDisconnect, CancelWhen, Checks, DropCopy,
@@ -42,15 +42,16 @@ pub enum ResetSeqNums {
 )]
 #[repr(u8)]
 pub enum SequenceNumberRequest {
-    /// No: a command from a release without this feature.
+    /// The gateway does not request them, because its release predates this feature.
     Unasked = 0,
-    /// Yes: a [`crate::event::SessionNumbers`] precedes the [`crate::event::SessionOpened`].
+    /// The gateway requests them, so the engine publishes [`crate::event::SessionNumbers`] before
+    /// [`crate::event::SessionOpened`].
     Asked = 1,
 }
 
-/// The most messages without an event (heartbeats, refusals by the gateway) that a gateway may send to a
-/// client after its last committed [`SessionMark`]. A gateway that takes a session over from a failed one
-/// skips so many sequence numbers.
+/// The maximum number of locally generated messages (heartbeats, gateway rejections) that a gateway may send
+/// to a client after its last committed [`SessionMark`]. After a failover, the new gateway skips this many
+/// FIX sequence numbers to avoid reusing any.
 pub const MOST_UNMARKED: u64 = 65_536;
 
 /// The former name of [`SequenceNumberRequest`].

@@ -1,4 +1,5 @@
-//! Participants and sessions that operators create while the exchange runs, and what comes back of an operator's command. Rules 6.
+//! Settings for participants and sessions that operators create at run time, and receipts for operator
+//! commands. Since rules version 6.
 
 use crate::attachment::Attachment;
 use crate::keys::TokenHash;
@@ -7,30 +8,33 @@ use crate::terms::SelfTrade;
 use crate::{AccountId, AttachmentKind};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// Such participants and sessions are numbered from here on, far from the numbers that people give in the configuration.
+/// The first id for participants and sessions created at run time. It is well above the ids that people
+/// assign in the configuration.
 pub const FIRST_CREATED: u32 = 100_000;
 
-/// How much of each table a customer may have, and its self-trade prevention. A customer is a participant that an operator has created
-/// while the exchange ran. 0 stands for the default. Rules 7.
+/// The capacity quotas and default self-trade prevention of a customer, which is a participant created at run
+/// time. A field set to 0 uses the default. Since rules version 7.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct CustomerTerms {
-    /// Accounts. Each currency of an account beyond its first counts as another one, but is not rejected for that.
+    /// The maximum number of accounts. Each additional currency in an account also counts towards this quota,
+    /// but is never rejected because of it.
     pub accounts: u32,
-    /// Pairs of an account and an instrument in which it has orders, shares or limits, or has had an order on this trading day.
+    /// The maximum number of (account, instrument) pairs that have orders, shares or limits, or had an order
+    /// during this trading day.
     pub holdings: u32,
-    /// Open orders.
+    /// The maximum number of open orders.
     pub open_orders: u32,
-    /// Open holds.
+    /// The maximum number of open holds.
     pub holds: u32,
-    /// API keys that are neither revoked nor expired.
+    /// The maximum number of API keys, not counting revoked or expired ones.
     pub keys: u32,
-    /// For its orders that ask for none.
+    /// The self-trade prevention applied to orders that do not specify any.
     pub self_trade: SelfTrade,
 }
 
 impl CustomerTerms {
-    /// Only defaults.
+    /// Terms in which every field falls back to the default.
     pub const UNSET: Self =
         Self { accounts: 0, holdings: 0, open_orders: 0, holds: 0, keys: 0, self_trade: SelfTrade::Allow };
     /// The defaults until an operator sets others.
@@ -43,7 +47,7 @@ impl CustomerTerms {
         ..Self::UNSET
     };
 
-    /// These terms, completed by the defaults.
+    /// Fills every unset field from `defaults`.
     #[must_use]
     pub fn or(self, defaults: Self) -> Self {
         let or = |own: u32, default| if own == 0 { default } else { own };
@@ -73,15 +77,15 @@ pub enum FixVersion {
     Fix44 = 4,
 }
 
-/// How a created session logs on. It is attached to the session's `SessionNamed`.
+/// The logon settings of a session created at run time. Attached to its `SessionNamed` event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct SessionLogin {
     /// Its version of FIX.
     pub version: FixVersion,
-    /// Its password, which is a long random token; [`TokenHash::NONE`] if it cannot log on.
+    /// The hash of the password, which is a long random token. [`TokenHash::NONE`] disables logon.
     pub password: TokenHash,
-    /// The account of its orders that name none.
+    /// The default account for orders that do not specify one.
     pub account: AccountId,
 }
 
@@ -89,8 +93,8 @@ impl Attachment for SessionLogin {
     const KIND: AttachmentKind = AttachmentKind::SessionLogin;
 }
 
-/// The owner that an account name of the form `participants:12:accounts:main` names, as digits. With two characters or more
-/// in its last part, it is longer than any such name before rules 6.
+/// Extracts the owner's id (`12`) from an account name like `participants:12:accounts:main`. The last part
+/// must have at least two characters, which makes the name too long to have existed before rules version 6.
 #[must_use]
 pub fn owner_in_name(name: &str) -> Option<&str> {
     let (owner, own_name) = name.strip_prefix("participants:")?.split_once(":accounts:")?;

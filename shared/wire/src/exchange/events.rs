@@ -11,7 +11,8 @@ impl<'a> Event<'a> {
         EventData::read(self.header().kind, self.parts().0)
     }
 
-    /// The body, if the event is of this kind and its values are valid. What follows the body is not read.
+    /// Returns the body if the event is of `B`'s kind and its fields are valid. Any extension or attachments
+    /// are ignored.
     #[inline]
     #[must_use]
     pub fn body<B: EventBody + TryFromBytes + KnownLayout>(&self) -> Option<&'a B> {
@@ -32,7 +33,8 @@ impl<'a> Event<'a> {
     }
 }
 
-/// Writes an event into `to` and returns its length. [`set_publisher`] adds the publishing engine before it is sent.
+/// Writes an event into `to` and returns its length. [`set_publisher`] adds the publishing engine before it
+/// is sent.
 #[inline(always)]
 pub fn write<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata, body: &B) -> usize {
     let length = write_header::<B>(to, metadata);
@@ -40,7 +42,7 @@ pub fn write<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata
     length
 }
 
-/// The same without the body, which the caller writes.
+/// Writes only the event header and returns the full event's length. The caller writes the body.
 #[inline(always)]
 pub fn write_header<B: EventBody>(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata) -> usize {
     const { assert!(EVENT_HEADER_LEN + size_of::<B>() <= MAX_FRAME_LEN) };

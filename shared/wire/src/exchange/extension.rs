@@ -1,20 +1,22 @@
-//! Optional extensions behind the body of a command or event, since rules 2. A program that knows only the
-//! body reads it as before.
+//! Extensions: optional fixed-size data after the body of a command or event. Since rules version 2.
+//!
+//! They add fields without changing released layouts, so code that reads only the body keeps working. An
+//! extension has no tag; the message's kind and length identify it.
 //!
 //! | body | extension |
 //! |---|---|
-//! | a new order, a cancel, a replace | [`PossibleResend`] |
-//! | a cancel, a replace | [`GatewayRefusal`] |
-//! | a new order, since rules 3 | [`IdCheck`], or [`Resent`] with it |
-//! | a cancel, a replace, since rules 3 | [`ChangeIdCheck`], or [`Resent`] with it |
-//! | a status request, since rules 3 | [`IdCheck`] |
-//! | a request to the ledger, since rules 3 | [`LedgerIdCheck`] |
-//! | the rejection of an order | [`OrderState`], of the earlier order with that client order id |
-//! | the rejection of a cancel or replace | [`RefusalText`] |
-//! | the state of an order | [`PossibleResend`] |
-//! | the rejection of a status request | [`EndedOrder`] |
-//! | a busted or corrected trade | [`ExecutionChange`] |
-//! | the refusal of a request to the ledger, since rules 5 | the account that stands for the cluster where the account is now |
+//! | new order, cancel, replace | [`PossibleResend`] |
+//! | cancel, replace | [`GatewayRefusal`] |
+//! | new order (since version 3) | [`IdCheck`], optionally wrapped in [`Resent`] |
+//! | cancel, replace (since version 3) | [`ChangeIdCheck`], optionally wrapped in [`Resent`] |
+//! | status request (since version 3) | [`IdCheck`] |
+//! | ledger request (since version 3) | [`LedgerIdCheck`] |
+//! | order rejection | [`OrderState`] of the earlier order with the same client order id |
+//! | cancel or replace rejection | [`RefusalText`] |
+//! | order status | [`PossibleResend`] |
+//! | status request rejection | [`EndedOrder`] |
+//! | trade bust or correction | [`ExecutionChange`] |
+//! | ledger rejection (since version 5) | the transit account of the cluster that the account moved to |
 
 use crate::command::{
     CancelOrder, Command, CommandKind, NewOrder, OpenAccount, ReplaceOrder, ResolveHold, ResolveSent,
@@ -28,19 +30,19 @@ pub use crate::exchange::ledger::LedgerIdCheck;
 use crate::{AccountName, CommandBody, Notional, OrderId, Outbound, Qty, RefusalText, Seq};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The client may have sent this request before, with another sequence number (FIX 97=Y). In an order's
-/// status: the answer to such a request.
+/// Marks a request that the client may already have sent under another sequence number (PossResend, FIX
+/// 97=Y). On an order status event, marks the response to such a request.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[repr(u8)]
 pub enum PossibleResend {
-    /// The request may be a repetition.
+    /// The request may be a duplicate.
     Yes = 1,
 }
 
-/// The gateway has refused a cancel or replace. The engine reports the refusal together with the order's
-/// present state.
+/// Marks a cancel or replace that failed gateway validation. The engine reports the rejection, adding the
+/// order's current state.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -48,22 +50,23 @@ pub enum PossibleResend {
 pub struct GatewayRefusal {
     /// The reason.
     pub reason: RejectReason,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 3],
     /// The reason as a text for the client.
     pub text: RefusalText,
 }
 
-/// What the gateway's index of client order ids says about that of a request. The engine needs it for those that it
-/// has forgotten.
+/// The result of looking up a request's ClOrdID in the gateway's index. The engine relies on it to detect
+/// duplicates of ids that it has evicted.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[repr(C, packed)]
 pub struct IdCheck {
-    /// The index was complete up to this command.
+    /// The sequence number up to which the gateway's index was complete.
     pub checked: Seq,
-    /// The order that the id named up to there, or that its request was for; 0 if the id was unused.
+    /// The order that had this id, or was the target of a request with this id, as of `checked`; 0 if the id
+    /// was unused.
     pub known: OrderId,
 }
 
@@ -73,9 +76,9 @@ pub struct IdCheck {
 )]
 #[repr(C, packed)]
 pub struct ChangeIdCheck {
-    /// Of the request's own id (FIX 11).
+    /// The lookup result for the request's own ClOrdID (FIX 11).
     pub own: IdCheck,
-    /// The order that OrigClOrdID (FIX 41) named up to the same command; 0 if it named none.
+    /// The order that OrigClOrdID (FIX 41) referred to as of `own.checked`; 0 if none.
     pub original: OrderId,
 }
 
@@ -83,23 +86,24 @@ pub struct ChangeIdCheck {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, IntoBytes, Immutable)]
 #[repr(C, packed)]
 pub struct Resent<C: Copy> {
-    /// The check.
+    /// The result of the gateway's id lookup.
     pub check: C,
-    /// See there.
+    /// The PossResend marker.
     pub possible_resend: PossibleResend,
 }
 
-/// The order that a status request has named. It has ended, and the engine has forgotten how.
+/// Identifies the order in a rejected status request when that order has finished and the engine has evicted
+/// its final state.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[repr(C, packed)]
 pub struct EndedOrder {
-    /// Its number.
+    /// The order's numeric id.
     pub order: OrderId,
 }
 
-/// Progress of an order.
+/// An order's fill progress and status.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -109,15 +113,15 @@ pub struct OrderState {
     pub cum: Qty,
     /// Still open (FIX 151); 0 if the order is over.
     pub leaves: Qty,
-    /// Sum of price times quantity over its fills; divided by `cum` it is FIX 6.
+    /// The sum of price times quantity over the order's fills. Dividing by `cum` gives AvgPx (FIX 6).
     pub notional: Notional,
-    /// Its status.
+    /// The current status.
     pub status: OrderStatus,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 7],
 }
 
-/// The last report of an execution.
+/// The kind of event that most recently reported an execution.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -127,11 +131,12 @@ pub enum LastReport {
     Unknown = 0,
     /// The fill.
     Fill = 1,
-    /// A correction of it.
+    /// A trade correction.
     Correction = 2,
 }
 
-/// One side of a busted or corrected trade: which report that changes, and the present state of the order.
+/// For one side of a busted or corrected trade, identifies the execution report being amended and gives the
+/// order's current state.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -139,9 +144,9 @@ pub enum LastReport {
 pub struct ExecutionChange {
     /// Number of the last event that reported this side of the trade (FIX 19); 0 if unknown.
     pub execution: Outbound,
-    /// The kind of that event.
+    /// Whether the event `execution` was a fill or a correction.
     pub told_by: LastReport,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 7],
     /// The order.
     pub order: OrderState,
@@ -170,11 +175,11 @@ impl<B: EventBody + Copy, E: IntoBytes + Immutable + Copy> EventBody for Extende
 pub enum CommandExtension<'a> {
     /// The client may have sent the command before.
     PossibleResend,
-    /// The gateway has refused the request.
+    /// The request failed gateway validation.
     Refused(&'a GatewayRefusal),
-    /// The gateway has looked the ids up.
+    /// The gateway looked up the request's client order ids in its index.
     Checked {
-        /// What it has found. `original` is 0 for a request that names no other.
+        /// The lookup results. `original` is 0 if the request has no OrigClOrdID.
         ids: ChangeIdCheck,
         /// The client may have sent the command before.
         possible_resend: bool,
@@ -186,17 +191,17 @@ pub enum CommandExtension<'a> {
 /// The extension of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EventExtension<'a> {
-    /// It answers a request that may have been sent before.
+    /// The event responds to a PossResend request.
     PossibleResend,
     /// State of the earlier order with the same client order id.
     Order(&'a OrderState),
-    /// The gateway's text on why it refused a request.
+    /// The gateway's explanation of why it rejected the request.
     Text(&'a RefusalText),
-    /// The changed report, and the state of its order.
+    /// The execution report that a bust or correction amends, and the order's current state.
     Execution(&'a ExecutionChange),
-    /// The order that was asked for.
+    /// The queried order, which has finished and whose final state was evicted.
     Ended(&'a EndedOrder),
-    /// The account that stands for another cluster: the one where the account that pays is now.
+    /// The transit account of the cluster to which the debit account has moved.
     MovedTo(&'a AccountName),
 }
 
@@ -207,7 +212,7 @@ impl<'a> CommandExtension<'a> {
         matches!(self, Self::PossibleResend | Self::Checked { possible_resend: true, .. })
     }
 
-    /// What the gateway has found about the client order ids, if it has looked them up.
+    /// The results of the gateway's ClOrdID lookup, if it made one.
     #[must_use]
     pub fn ids(&self) -> Option<ChangeIdCheck> {
         match self {
@@ -216,7 +221,7 @@ impl<'a> CommandExtension<'a> {
         }
     }
 
-    /// Reads the extension of a message of this kind, if it has one. Its length tells which one it is.
+    /// Reads the command's extension, if any. The extension's length determines its type.
     #[inline]
     pub(crate) fn read(kind: u8, bytes: &'a [u8]) -> Option<Self> {
         let (_, extension) = split(kind, bytes)?;
@@ -253,14 +258,14 @@ impl<'a> CommandExtension<'a> {
 
 const REFUSAL_LEN: usize = size_of::<GatewayRefusal>();
 
-// Lengths tell the extensions of a cancel or replace apart.
+// Extensions are untagged, so those of a cancel or replace must differ in length.
 const _: () = assert!(size_of::<ChangeIdCheck>() == 24 && REFUSAL_LEN == 92);
 
 fn with_own_id(own: IdCheck) -> ChangeIdCheck {
     ChangeIdCheck { own, original: OrderId(0) }
 }
 
-/// Reads the result of a look-up, alone or as [`Resent`] where that is allowed.
+/// Decodes an id lookup result. If `may_be_resent` is set, also accepts the [`Resent`] form.
 fn checked<'a, C: FromBytes>(
     extension: &[u8],
     may_be_resent: bool,
@@ -294,8 +299,8 @@ fn is_resend(extension: &[u8]) -> bool {
     PossibleResend::try_ref_from_bytes(extension).is_ok()
 }
 
-/// The length of the body of each kind that may have an extension, else 0. Kinds come in any order, so a branch for each would often be
-/// mispredicted.
+/// Body length by kind byte, or 0 if the kind cannot have an extension. Kinds arrive in arbitrary order, so a
+/// table avoids the branch mispredictions of a `match`.
 const BODY_LENS: [u16; 256] = {
     let mut lens = [0; 256];
     lens[CommandKind::NewOrder as usize] = size_of::<NewOrder>() as u16;
@@ -319,7 +324,8 @@ const BODY_LENS: [u16; 256] = {
     lens
 };
 
-/// The length of the extension that nearly all orders, cancels and replaces have, else 0. Any bytes of this length are valid.
+/// The length of the id-check extension that nearly all orders, cancels and replaces carry, by kind byte; 0
+/// for other kinds. Every bit pattern is valid, so checking the length is enough.
 const ID_CHECK_LENS: [u8; 256] = {
     let mut lens = [0; 256];
     lens[CommandKind::NewOrder as usize] = size_of::<IdCheck>() as u8;
@@ -335,13 +341,14 @@ fn split(kind: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     bytes.split_at_checked(length).filter(|(body, extension)| !body.is_empty() & !extension.is_empty())
 }
 
-/// Whether the extension, which is not empty, is the result of a look-up and nothing else.
+/// Whether `extension` is a bare id check, without the PossResend marker. `extension` must not be empty.
 #[inline]
 fn is_id_check(kind: u8, extension: &[u8]) -> bool {
     extension.len() == usize::from(ID_CHECK_LENS[usize::from(kind)])
 }
 
-/// An order or a cancel with the result of a look-up, as most commands are: the short way to [`Command::read`].
+/// The fast path for [`Command::read`]. Decodes the most common commands, a new order or cancel with a bare
+/// id check, and returns `None` for anything else.
 #[inline(always)]
 pub(crate) fn usual_request(kind: u8, bytes: &[u8]) -> Option<Command<'_>> {
     fn body<B: TryFromBytes + KnownLayout + Immutable, E>(bytes: &[u8]) -> Option<&B> {
@@ -358,8 +365,8 @@ pub(crate) fn usual_request(kind: u8, bytes: &[u8]) -> Option<Command<'_>> {
     }
 }
 
-/// The body without a valid extension. With an invalid one all bytes are returned, and these are no valid
-/// body.
+/// Strips a valid extension and returns the body. An invalid extension is left in place, so that the body
+/// fails its length check.
 #[inline]
 pub(crate) fn body_of(kind: u8, bytes: &[u8]) -> &[u8] {
     match split(kind, bytes) {

@@ -1,7 +1,9 @@
-//! The events of rules 6 and later, by their true names.
+//! Typed views of the events added in rules version 6 and later.
 //!
-//! [`EventData`] is exhaustive, so they travel as released kinds with an attachment: a new API key as a `SessionAssigned`, a fee tier as a
-//! `VerificationChanged`. The body of such an event is true as well, and a released program reads only that.
+//! [`EventData`] is exhaustive and cannot gain variants, so new events are encoded as existing kinds plus an
+//! attachment. For example, a new API key is a `SessionAssigned` and a fee tier change is a
+//! `VerificationChanged`. The body is still accurate, so older programs can read it and ignore the
+//! attachment.
 
 use crate::attachment::UnfundedBuys;
 use crate::batch::LedgerRights;
@@ -12,34 +14,36 @@ use crate::market::FeeTier;
 use crate::operators::Debt;
 use crate::{AttachmentKind, Attachments, Event, EventData, ExtraCommand, Qty};
 
-/// What an event stands for, with the body that says to whom it has happened.
+/// An event that is encoded as an existing kind plus an attachment. The carrier's body identifies the
+/// affected session, participant or instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ExtraEvent<'a> {
-    /// An API key was created or revoked. The session is its number.
+    /// An API key was created or revoked. The body's `session` field is the key's id.
     KeyChanged(&'a SessionAssigned, ApiKey),
-    /// A session with this token may act for all API keys. [`TokenHash::NONE`] ends that.
+    /// The session may act for any API key when logged on with this token. [`TokenHash::NONE`] revokes that
+    /// right.
     TrustChanged(&'a SessionAssigned, TokenHash),
-    /// A session has logged on with another token than before.
+    /// A session logged on with a different token than last time.
     LogonTokenChanged(&'a SessionAssigned, TokenHash),
     /// An operator has created a session, or changed how it logs on.
     LoginChanged(&'a SessionNamed, SessionLogin),
-    /// A participant has this tier in every fee schedule.
+    /// A participant's fee tier, which applies in all instruments, changed.
     FeeTierChanged(&'a VerificationChanged, u8),
-    /// A participant has these rights in the ledger.
+    /// A participant's ledger privileges changed.
     LedgerRightsChanged(&'a VerificationChanged, LedgerRights),
-    /// An instrument has the attached [terms](crate::market::MarketTerms).
+    /// An instrument's [terms](crate::market::MarketTerms) changed to the attached ones.
     MarketChanged(&'a BandsChanged),
-    /// An instrument's auction would leave out this quantity of market buys.
+    /// Updates the quantity of market buys that an instrument's auction would exclude for lack of funds.
     UnfundedBuysChanged(&'a BandsChanged, Qty),
     /// A bust or correction has left these balances below zero.
     DebtsReported(&'a LimitRaised, &'a [Debt]),
-    /// This command has changed settings only.
+    /// Confirms that the enclosed command, which only changes settings, was executed.
     Executed(ExtraCommand<'a>),
 }
 
 impl<'a> ExtraEvent<'a> {
-    /// `None` for an event that is no more than its kind says.
+    /// Decodes the extra event carried by `data` and its attachments. Returns `None` for an ordinary event.
     #[must_use]
     #[inline]
     pub fn of(data: &EventData<'a>, attached: Attachments<'a>) -> Option<Self> {

@@ -1,19 +1,20 @@
-//! A client's question for the balances and positions of an account. Rules 7.
+//! The paginated query for an account's balances and positions. Since rules version 7.
 //!
-//! It is a `MassStatusRequest` for the account with a [`FirstHolding`]. The answer is a `MassStatusRejected` with the reason
-//! `UnknownOrder`, a [`NextHolding`], and the lists.
+//! It reuses existing message kinds. The request is a `MassStatusRequest` for the account with a
+//! [`FirstHolding`] attached. The response is a `MassStatusRejected` with reason `UnknownOrder`, carrying a
+//! [`NextHolding`] and the result lists.
 
 use crate::attachment::{Attachment, AttachmentKind, attachments};
 use crate::{CurrencyId, InstrumentId, Money, Qty};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// The most balances and positions of one answer.
+/// The maximum number of balances and positions in one response.
 pub const MAX_HOLDINGS: usize = 100;
 
 attachments! {
-    /// How many balances and positions the answer skips.
+    /// The pagination offset: the number of balances and positions to skip.
     FirstHolding(u32);
-    /// The [`FirstHolding`] of a request for the rest; 0 if there are no more.
+    /// The [`FirstHolding`] offset of the next page; 0 if this is the last page.
     NextHolding(u32);
 }
 
@@ -23,7 +24,7 @@ attachments! {
 pub struct CashHolding {
     /// The currency.
     pub currency: CurrencyId,
-    /// What it can spend.
+    /// The balance available to spend.
     pub available: Money,
     /// What is reserved for orders and holds.
     pub withheld: Money,
@@ -35,10 +36,10 @@ pub struct CashHolding {
 pub struct ShareHolding {
     /// The instrument.
     pub instrument: InstrumentId,
-    /// Below zero if it is short.
+    /// The account's position, negative if short.
     pub position: i128,
-    /// The open quantity of its buys.
+    /// The total open quantity of the account's buy orders.
     pub open_buys: Qty,
-    /// That of its sells.
+    /// The total open quantity of the account's sell orders.
     pub open_sells: Qty,
 }

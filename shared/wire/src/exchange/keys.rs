@@ -1,7 +1,9 @@
-//! API keys, and sessions that act for others. Rules 6; `docs/reference/binary-protocol.md` has the rules.
+//! API keys, and sessions that act on behalf of others. Since rules version 6; see
+//! `docs/reference/binary-protocol.md`.
 //!
-//! A key has the number of a session, and owns its orders and client order ids as one does. It never logs on: another session, the
-//! agent, sends its requests and gets the answers. Events about keys are `SessionAssigned` with an attachment of this module.
+//! A key is identified by a `SessionId` and, like a session, owns its orders and client order ids. It never
+//! logs on. Instead a real session, the *agent*, sends its requests and receives the responses. Changes to
+//! keys are published as `SessionAssigned` events with one of this module's attachments.
 
 use crate::attachment::Attachment;
 use crate::{AttachmentKind, Nanos, SessionId};
@@ -9,12 +11,13 @@ use std::fmt;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 impl SessionId {
-    /// The number of the first API key. Sessions have lower ones.
+    /// The lowest API key id. Real sessions have lower ids.
     pub const FIRST_KEY: Self = Self(1 << 20);
-    /// The number of the last one: a drop copy names its origin in three bytes.
+    /// The highest API key id. It is limited by the three bytes in which a drop copy stores the original's
+    /// session.
     pub const LAST_KEY: Self = Self((1 << 24) - 1);
 
-    /// Whether it is the number of an API key.
+    /// Whether this id refers to an API key rather than a real session.
     #[inline]
     #[must_use]
     pub const fn is_key(self) -> bool {
@@ -33,39 +36,42 @@ macro_rules! layouts {
 }
 
 layouts! {
-    /// What the log has of a token. Tokens are long and random, so a fast hash is enough.
+    /// The hash of a token, which the log stores in place of the secret. Tokens are long and random, so a
+    /// fast hash is sufficient.
     pub struct TokenHash(pub [u8; 32]);
 
-    /// What a key may do.
+    /// An API key's permissions, as a bit set.
     pub struct Scopes(pub u8);
 
     /// The state of a key, in the event that creates or revokes it.
     pub struct ApiKey {
-        /// Its token.
+        /// The hash of the key's token.
         pub token: TokenHash,
-        /// It is valid before this time; 0 for ever.
+        /// When the key expires; 0 if it never does.
         pub expires: Nanos,
-        /// What it may do.
+        /// The key's permissions.
         pub scopes: Scopes,
         /// 1 once it is revoked, else 0.
         pub is_revoked: u8,
     }
 
-    /// In an event: the session may act for all API keys while it is logged on with this token. [`TokenHash::NONE`] ends that.
+    /// Announces that a session may act for any API key while logged on with this token. [`TokenHash::NONE`]
+    /// revokes that right.
     pub struct Trusted(pub TokenHash);
 
-    /// The token that a logon has shown; in an event, that it is another one than before. Sessions of one participant with the same
-    /// token may act for each other.
+    /// The hash of the token proved at logon. An event carries it only if the token changed. Sessions with
+    /// the same participant and token may act for each other.
     pub struct LogonToken(pub TokenHash);
 
-    /// The session that sends a request about orders for the one that the command names.
+    /// The session that sends an order request on behalf of the session or key in the command's body.
     pub struct Agent(pub SessionId);
 
-    /// The key for which the batch's session sends an operation.
+    /// The API key on whose behalf a batch operation is sent.
     pub struct ActsFor {
         /// The key.
         pub key: SessionId,
-        /// 1 if the gateway has found the key's participant above its quota, else 0. It cannot refuse a part of a batch by itself.
+        /// 1 if the gateway found the key's participant over its quota, otherwise 0. The gateway cannot
+        /// reject part of a batch, so it leaves the rejection to the engine.
         pub is_over_quota: u8,
     }
 }
@@ -79,7 +85,8 @@ macro_rules! attached {
 }
 attached!(ApiKey Trusted LogonToken Agent ActsFor);
 
-/// What a logon shows of a token. It cannot be used as the token, and does not follow from the log.
+/// Derives the value that a client sends at logon to prove that it has `token`. The proof cannot be used as
+/// the token, or computed from the hash in the log.
 #[must_use]
 pub fn token_proof(token: &[u8]) -> [u8; 32] {
     blake3::derive_key("lockstep token proof", token)
@@ -109,11 +116,11 @@ impl fmt::Display for TokenHash {
 }
 
 impl Scopes {
-    /// Ask for orders, balances and history.
+    /// Query orders, balances and history.
     pub const READ: Self = Self(1);
     /// Enter, change and cancel orders.
     pub const TRADE: Self = Self(2);
-    /// Open accounts, and move money between the participant's own.
+    /// Open accounts and transfer between the participant's own accounts.
     pub const TRANSFER: Self = Self(4);
     /// With [`Scopes::TRANSFER`]: pay accounts of others, and send money to other clusters.
     pub const WITHDRAW: Self = Self(8);
@@ -121,7 +128,7 @@ impl Scopes {
     pub const MANAGE: Self = Self(16);
     /// Revoke the participant's keys, and create keys that may do no more than this one.
     pub const KEYS: Self = Self(32);
-    /// Each with its name.
+    /// Every scope, paired with its name.
     pub const NAMED: [(&str, Self); 6] = [
         ("read", Self::READ),
         ("trade", Self::TRADE),
@@ -130,16 +137,16 @@ impl Scopes {
         ("manage", Self::MANAGE),
         ("keys", Self::KEYS),
     ];
-    /// All of them.
+    /// The union of all scopes.
     pub const ALL: Self = Self(63);
 
-    /// Whether it has all of these.
+    /// Whether every scope in `needed` is granted.
     #[must_use]
     pub const fn includes(self, needed: Self) -> bool {
         self.0 & needed.0 == needed.0
     }
 
-    /// These and those.
+    /// Returns the union of both sets of scopes.
     #[must_use]
     pub const fn with(self, more: Self) -> Self {
         Self(self.0 | more.0)

@@ -1,5 +1,5 @@
-//! Requests to the ledger: the legs of a transfer, the accounts that stand for other clusters, and what a gateway knows of
-//! a request's id.
+//! Helpers for ledger requests: transfer legs, transit account names, and the gateway's idempotency-key
+//! lookup result.
 
 use crate::command::TransferLegs;
 use crate::event::{HoldResolved, RejectReason};
@@ -9,8 +9,8 @@ use std::io::Write as _;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 impl TransferLegs {
-    /// A transfer with these legs, in their order; `None` if they are not 2 to [`MAX_LEGS`], or do not add up to
-    /// zero.
+    /// Builds a multi-leg transfer, keeping the order of `legs`. Returns `None` unless there are 2 to
+    /// [`MAX_LEGS`] legs that sum to zero.
     #[must_use]
     pub fn new(
         session: SessionId,
@@ -30,7 +30,7 @@ impl TransferLegs {
         Some(Self { session, client_seq, id, currency, count, reserved: 0, accounts, amounts })
     }
 
-    /// The accounts, and what each receives; below zero: what it pays.
+    /// Iterates over each leg's account and amount, including the implied last amount. Debits are negative.
     pub fn legs(&self) -> impl ExactSizeIterator<Item = (AccountName, Money)> {
         let (accounts, amounts) = (self.accounts, self.amounts);
         let count = usize::from(self.count).min(MAX_LEGS);
@@ -42,11 +42,11 @@ impl TransferLegs {
     }
 }
 
-/// What the name of an account begins with that stands for another cluster.
+/// The name prefix of transit accounts, each of which represents another cluster.
 const CLUSTER_ACCOUNT: &str = "to-";
 
 impl AccountName {
-    /// The account that stands for the cluster of this name in every other one.
+    /// The name of the transit account that represents `cluster` in other clusters.
     ///
     /// # Errors
     /// The name is empty, too long or not printable.
@@ -57,7 +57,7 @@ impl AccountName {
         Self::encode(format!("{CLUSTER_ACCOUNT}{cluster}").as_bytes())
     }
 
-    /// The cluster that the account of this name stands for.
+    /// If this is a transit account's name, returns the cluster that it represents.
     #[must_use]
     pub fn cluster(&self) -> Option<String> {
         let text = self.text();
@@ -65,12 +65,14 @@ impl AccountName {
     }
 }
 
-/// What the ids begin with under which an exchange itself sends money to another cluster. Clients cannot use them.
+/// The prefix of ids that the exchange generates when it forwards money to another cluster. Clients cannot
+/// use it.
 const FORWARDED: &[u8] = b"~>";
 
 impl ClOrdId {
-    /// The id under which the money of a moved account follows it: the command that has credited the account, and a number for each such
-    /// credit of one command. `None` for a command that no log reaches.
+    /// The id of a transfer that forwards money to a moved account, built from the crediting command's
+    /// sequence number and the credit's index within that command. Returns `None` only for an unrealistically
+    /// large sequence number.
     #[must_use]
     pub fn of_forwarded(credited_by: Seq, nth: u8) -> Option<Self> {
         let mut text = [0; Self::MAX];
@@ -83,7 +85,8 @@ impl ClOrdId {
         Self::new(&text[..Self::MAX - unused]).ok()
     }
 
-    /// Whether an exchange has sent the money by itself, since its account has moved.
+    /// Whether the id has the reserved prefix `~>`, which marks money forwarded to a moved account. Reversal
+    /// and repair ids share this prefix.
     #[must_use]
     pub fn is_forwarded(&self) -> bool {
         IntoBytes::as_bytes(self).starts_with(FORWARDED)
@@ -91,36 +94,37 @@ impl ClOrdId {
 }
 
 impl HoldResolved {
-    /// Why another cluster has refused the money that was sent there, if it has said so. Rules 4.
+    /// The destination cluster's reason for rejecting a cross-cluster transfer, if it gave one. Since rules
+    /// version 4.
     #[must_use]
     pub fn refusal(&self) -> Option<RejectReason> {
         RejectReason::try_read_from_bytes(&self.reserved[..1]).ok()
     }
 }
 
-/// What a gateway's index of used ids says of the id of a request to the ledger: the number of the first command
-/// with this id, or the number of a command up to which there is none. It is so short that it fits behind every
-/// request.
+/// The result of looking up a ledger request's idempotency key in the gateway's index. It is either the
+/// sequence number of the key's first use, or a sequence number up to which the key is unused. It is packed
+/// into 8 bytes so that it fits in a frame after any request.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[repr(C, packed)]
 pub struct LedgerIdCheck {
-    /// The number, and [`USED`] for that of the first command with this id.
+    /// A sequence number, with the [`USED`] bit set if that command first used the key.
     state: u64,
 }
 
-/// The highest bit. Numbers of commands are lower.
+/// Flags the key as used. Sequence numbers never reach this bit.
 const USED: u64 = 1 << 63;
 
 impl LedgerIdCheck {
-    /// No command up to this one has the id.
+    /// Reports that no command up to `checked` used the key.
     #[must_use]
     pub const fn unused_up_to(checked: Seq) -> Self {
         Self { state: checked.0 & !USED }
     }
 
-    /// This command was the first with the id.
+    /// Reports that command `first` was the first to use the key.
     #[must_use]
     pub const fn first_used_by(first: Seq) -> Self {
         Self { state: first.0 | USED }
@@ -132,7 +136,7 @@ impl LedgerIdCheck {
         if self.state & USED == 0 { None } else { Some(Seq(self.state & !USED)) }
     }
 
-    /// Up to this command, the answer is complete.
+    /// The sequence number up to which the lookup result is known to be complete.
     #[must_use]
     pub const fn checked(self) -> Seq {
         Seq(self.state & !USED)

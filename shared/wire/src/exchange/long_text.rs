@@ -1,23 +1,24 @@
-//! Texts of more than 20 characters in the 20 bytes of an id: UUIDs, ULIDs and what else programs generate.
+//! Losslessly packs ids longer than 20 characters, such as UUIDs and ULIDs, into a 20-byte field.
 //!
-//! Every pattern of texts has a range of numbers, one for each text. The patterns follow each other by length
-//! and then in the order of [`FORMS`], so that no two texts have the same number. The first character is the
-//! most significant digit, and the values of a character are its places in its alphabet. The number is stored
-//! big endian with the highest bit set: no printable text begins with such a byte.
+//! A *pattern* fixes a string's length and the alphabet at each position. A matching string is read as a
+//! mixed-radix number: the first character is the most significant digit, and a digit's value is its index in
+//! the alphabet. Patterns get disjoint numeric ranges, ordered by length and then by [`FORMS`], so no two
+//! strings share a number. The number is stored big endian with the top bit set, which distinguishes it from
+//! printable ASCII.
 
 use crate::text::{Printable, TextError, is_printable};
 use std::fmt;
 
-/// The bytes of an id.
+/// The size of an id field, in bytes.
 const WIDTH: usize = 20;
-/// The most characters of a damaged id that is shown escaped.
+/// The buffer size for the worst case: a corrupt id with every byte escaped as `\xNN`.
 const ROOM: usize = 4 * WIDTH;
 
-/// Lengths of the texts that are encoded. Shorter ones are stored as they are.
+/// The range of string lengths that get packed. Shorter strings are stored verbatim.
 const SHORTEST: usize = WIDTH + 1;
 const LONGEST: usize = 45;
 
-/// What fits, for error messages.
+/// Describes the supported id formats, for error messages.
 pub const LONG_IDS: &str = "any 23 characters, UUIDs with up to 4 more characters, ULIDs, KSUIDs, 26 letters and digits, 29 of one case, \
      38 hexadecimal or 45 decimal digits";
 
@@ -30,7 +31,7 @@ pub enum LongTextError {
     /// A character outside of printable ASCII.
     #[error("holds a character outside of printable ASCII")]
     NotPrintable,
-    /// The text is too long for its characters.
+    /// The string matches no pattern that fits in 20 bytes.
     #[error("has {have} characters, and 20 bytes cannot hold it; they hold {LONG_IDS}")]
     DoesNotFit {
         /// Length of the text.
@@ -62,7 +63,7 @@ impl LongText {
         Self { bytes, len: text.len() as u8 }
     }
 
-    /// Escapes what is not printable.
+    /// Copies `bytes`, escaping non-printable ones.
     fn escaped(bytes: &[u8]) -> Self {
         let mut text = Self::default();
         for byte in Printable(bytes).bytes() {
@@ -103,12 +104,12 @@ impl fmt::Debug for LongText {
     }
 }
 
-/// Whether a field with these bytes stands for a longer text.
+/// Whether the field holds a packed long id rather than plain ASCII.
 pub(crate) const fn is_encoded(bytes: &[u8; WIDTH]) -> bool {
     bytes[0] & 0x80 != 0
 }
 
-/// The text of a field. What is damaged is escaped.
+/// Decodes an id field to a string, escaping any corrupt bytes.
 pub(crate) fn text_of(bytes: &[u8; WIDTH]) -> LongText {
     if let Some(text) = decode(bytes) {
         return text;
@@ -118,7 +119,7 @@ pub(crate) fn text_of(bytes: &[u8; WIDTH]) -> LongText {
     if short.iter().all(|byte| is_printable(*byte)) { LongText::new(short) } else { LongText::escaped(short) }
 }
 
-/// A number of 192 bits, the lowest ones first.
+/// A 192-bit unsigned integer, least significant word first.
 type Number = [u64; 3];
 
 const fn multiply_add(number: Number, factor: u64, more: u64) -> Number {
@@ -146,7 +147,7 @@ const fn add(number: Number, other: Number) -> Number {
     result
 }
 
-/// `other` must not be larger.
+/// Returns `number - other`. Requires `other <= number`.
 fn subtract(number: Number, other: Number) -> Number {
     let (low, borrow) = number[0].overflowing_sub(other[0]);
     let (middle, first) = number[1].overflowing_sub(other[1]);
@@ -164,7 +165,7 @@ fn divide(number: Number, by: u64) -> (Number, u64) {
     (result, rest)
 }
 
-/// The characters that can stand at one place of a text.
+/// The set of characters allowed at one position in a string.
 #[derive(Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 enum Alphabet {
@@ -185,7 +186,7 @@ enum Alphabet {
     Printable,
 }
 
-/// The alphabets by their numbers.
+/// The characters of each alphabet, indexed by `Alphabet as usize`.
 const ALPHABETS: [&[u8]; 15] = [
     b"-",
     b"01234567",
@@ -204,10 +205,10 @@ const ALPHABETS: [&[u8]; 15] = [
     b" !\"#$%&'()*+,-./0123456789:;<=>?@ABCDEFGHIJKLMNOPQRSTUVWXYZ[\\]^_`abcdefghijklmnopqrstuvwxyz{|}~",
 ];
 
-/// The value of a character that an alphabet does not have.
+/// The sentinel in `VALUES` for a character that is not in the alphabet.
 const NONE: u8 = u8::MAX;
 
-/// The place of each ASCII character in each alphabet.
+/// Maps an alphabet and an ASCII character to the character's digit value.
 static VALUES: [[u8; 128]; ALPHABETS.len()] = {
     let mut values = [[NONE; 128]; ALPHABETS.len()];
     let mut alphabet = 0;
@@ -222,7 +223,7 @@ static VALUES: [[u8; 128]; ALPHABETS.len()] = {
     values
 };
 
-/// The middle part of a text.
+/// The main part of an id, excluding any prefix or suffix.
 #[derive(Clone, Copy)]
 enum Core {
     /// Characters of one alphabet.
@@ -234,7 +235,7 @@ enum Core {
 }
 
 impl Core {
-    /// The alphabet of the character at this place.
+    /// The alphabet allowed at index `at` of the core.
     const fn alphabet(self, at: u8) -> Alphabet {
         match self {
             Self::Uuid(_) if matches!(at, 8 | 13 | 18 | 23) => Alphabet::Hyphen,
@@ -244,19 +245,19 @@ impl Core {
     }
 }
 
-/// Texts of one form: a core, with other characters before or behind it.
+/// An id format: a core with an optional prefix or suffix.
 #[derive(Clone, Copy)]
 struct Form {
     core: Core,
-    /// The length of every core; 0 for any.
+    /// The core's fixed length, or 0 if it varies.
     core_len: u8,
-    /// The shortest and the longest text.
+    /// The minimum and maximum length of the whole string.
     lens: (u8, u8),
     /// The alphabet of the characters around the core.
     affix: Alphabet,
-    /// The least and the most characters before the core.
+    /// The minimum and maximum prefix length.
     heads: (u8, u8),
-    /// The most characters behind the core. There are none if there are some before it.
+    /// The maximum suffix length. A string cannot have both a prefix and a suffix.
     tails: u8,
 }
 
@@ -265,19 +266,21 @@ const fn run(alphabet: Alphabet, shortest: u8, longest: u8) -> Form {
     Form { core, core_len: 0, lens: (shortest, longest), affix, heads: (0, 0), tails: 0 }
 }
 
-/// A core with up to this many characters before or behind it.
+/// Builds a format with a fixed-length core, and either a prefix whose length is within `heads` or a suffix
+/// of up to `tails` characters.
 const fn with_affixes(core: Core, core_len: u8, affix: Alphabet, heads: (u8, u8), tails: u8) -> Form {
     let most = if heads.1 > tails { heads.1 } else { tails };
     Form { core, core_len, lens: (core_len + heads.0, core_len + most), affix, heads, tails }
 }
 
-/// Whether a text with a head before hexadecimal digits has at most 152 bits. One that has none may be longer.
+/// Whether a prefix of `head` Base64 characters plus `core` hexadecimal digits fits in 152 bits. The limit
+/// does not apply without a prefix.
 const fn has_room(head: u8, core: u8) -> bool {
     head == 0 || 6 * head as u32 + 4 * core as u32 <= 152
 }
 
-/// All forms. A text has the first one that fits. Their order and values stand in logs and snapshots: a form
-/// may only be added behind them, for longer texts.
+/// The supported id formats. A string uses the first that matches. Ids in logs and snapshots depend on this
+/// table, so never edit or reorder entries; only append formats for longer strings.
 const FORMS: [Form; 17] = [
     with_affixes(Core::Uuid(Alphabet::HexLower), 36, Alphabet::Word, (0, 4), 4),
     with_affixes(Core::Uuid(Alphabet::HexUpper), 36, Alphabet::Word, (0, 4), 4),
@@ -296,7 +299,7 @@ const FORMS: [Form; 17] = [
     with_affixes(Core::Ulid(Alphabet::Base32Upper), 26, Alphabet::Base64, (1, 4), 0),
     with_affixes(Core::Ulid(Alphabet::Base32Lower), 26, Alphabet::Base64, (1, 4), 0),
     with_affixes(Core::Run(Alphabet::HexLower), 32, Alphabet::Word, (0, 0), 4),
-    // The mark of a broker or an application, then hexadecimal digits.
+    // A broker or application prefix followed by hexadecimal digits.
     Form {
         core: Core::Run(Alphabet::HexLower),
         core_len: 0,
@@ -307,21 +310,21 @@ const FORMS: [Form; 17] = [
     },
 ];
 
-/// The texts of one form that have the same length, and their parts too.
+/// A `Form` narrowed to specific prefix, core and suffix lengths.
 #[derive(Clone, Copy)]
 struct Pattern {
     core: Core,
     affix: Alphabet,
-    /// Characters before the core, and up to its end.
+    /// The prefix length. The core occupies `head..core_end`.
     head: u8,
     core_end: u8,
     len: u8,
-    /// The number of its first text.
+    /// The start of the numeric range assigned to this pattern.
     start: Number,
 }
 
 impl Pattern {
-    /// The alphabet of the character at this place.
+    /// The alphabet allowed at index `at` of the string.
     const fn alphabet(&self, at: usize) -> Alphabet {
         let at = at as u8;
         if at < self.head || at >= self.core_end { self.affix } else { self.core.alphabet(at - self.head) }
@@ -333,7 +336,7 @@ impl Pattern {
         })
     }
 
-    /// The number of its texts.
+    /// The number of strings that match this pattern.
     const fn count(&self) -> Number {
         let (mut count, mut at) = ([1, 0, 0], 0);
         while at < self.len as usize {
@@ -347,9 +350,10 @@ impl Pattern {
 /// All patterns, by length and form.
 struct Patterns {
     all: [Pattern; Self::MOST],
-    /// The first pattern of each length from [`SHORTEST`] on, and their number.
+    /// For each string length from [`SHORTEST`] up, the index of its first pattern in `all`. The last entry
+    /// is the total pattern count.
     first: [u8; LONGEST - SHORTEST + 2],
-    /// The number after the last text.
+    /// The exclusive end of the last pattern's numeric range.
     end: Number,
 }
 
@@ -373,7 +377,7 @@ impl Patterns {
             while at < FORMS.len() {
                 let form = FORMS[at];
                 let has_len = form.lens.0 <= len && len <= form.lens.1;
-                // Characters before the core first, then those behind it.
+                // Enumerate by prefix length, then by suffix length.
                 let mut head = form.heads.0;
                 while has_len && head <= form.heads.1 {
                     let mut tail = 0;
@@ -401,14 +405,14 @@ impl Patterns {
         patterns
     }
 
-    /// The pattern of a text.
+    /// Returns the first pattern that matches `text`.
     fn find(&self, text: &[u8]) -> Option<&Pattern> {
         let length = text.len().checked_sub(SHORTEST)?;
         let (first, end) = (*self.first.get(length)?, *self.first.get(length + 1)?);
         self.all[usize::from(first)..usize::from(end)].iter().find(|pattern| pattern.holds(text))
     }
 
-    /// The pattern that has this number.
+    /// Returns the pattern whose range contains `number`.
     fn find_number(&self, number: &Number) -> Option<&Pattern> {
         let order = |one: &Number, other: &Number| one.iter().rev().cmp(other.iter().rev());
         let used = usize::from(self.first[LONGEST - SHORTEST + 1]);
@@ -419,8 +423,8 @@ impl Patterns {
 
 static PATTERNS: Patterns = Patterns::new();
 
-/// Mixes all bytes into the last one. Ids are looked up by a hash that takes some bits from the last byte
-/// only, and the last part of a UUID can be that of a machine. Applied twice it changes nothing.
+/// XORs all other bytes into the last one. The hash used for id lookups takes some of its bits from the last
+/// byte alone, and a UUID may end in a constant machine id. This function is its own inverse.
 fn mix(bytes: &mut [u8; WIDTH]) {
     let others = bytes[..WIDTH - 1].iter().fold(0, |mixed, byte| mixed ^ byte);
     bytes[WIDTH - 1] ^= others;
@@ -433,7 +437,7 @@ pub(crate) fn encode(text: &[u8]) -> Result<[u8; WIDTH], LongTextError> {
     }
     let pattern = PATTERNS.find(text).ok_or(LongTextError::DoesNotFit { have: text.len() })?;
     let mut number = [0; 3];
-    // Digits are collected as long as they fit a word.
+    // Accumulate digits in a `u64`, and fold them into the 192-bit number only when it would overflow.
     let (mut digits, mut scale) = (0, 1);
     for (at, byte) in text.iter().enumerate() {
         let alphabet = pattern.alphabet(at) as usize;
@@ -454,7 +458,7 @@ pub(crate) fn encode(text: &[u8]) -> Result<[u8; WIDTH], LongTextError> {
     Ok(bytes)
 }
 
-/// The text that these bytes stand for; `None` if they are no encoded text.
+/// Unpacks a long id. Returns `None` if `bytes` is not a valid packed id.
 pub(crate) fn decode(bytes: &[u8; WIDTH]) -> Option<LongText> {
     if !is_encoded(bytes) {
         return None;
@@ -470,7 +474,7 @@ pub(crate) fn decode(bytes: &[u8; WIDTH]) -> Option<LongText> {
     let mut text = LongText { len: pattern.len, ..LongText::default() };
     let mut end = usize::from(pattern.len);
     while end > 0 {
-        // The last characters whose digits fit a word together.
+        // Take as many trailing digits as fit in a `u64`, so that one wide division yields them all.
         let (mut scale, mut begin) = (1_u64, end);
         while begin > 0 {
             let radix = ALPHABETS[pattern.alphabet(begin - 1) as usize].len() as u64;
@@ -486,7 +490,7 @@ pub(crate) fn decode(bytes: &[u8; WIDTH]) -> Option<LongText> {
         }
         end = begin;
     }
-    // Only one of the patterns that hold a text encodes it.
+    // Reject non-canonical encodings: a string may match several patterns, but only the first encodes it.
     let first = PATTERNS.find(text.as_bytes())?;
     (first.start == pattern.start).then_some(text)
 }

@@ -1,8 +1,8 @@
-//! An instrument's base asset, and the terms that can change while orders rest: ticks, lot, fees, and whether it is listed
-//! (docs/internals/matching.md, sections 7 and 8). Rules 6.
+//! An instrument's base asset, and the terms that can change while orders are resting: tick sizes, lot size,
+//! fees and listing status. Since rules version 6; see `docs/internals/matching.md`, sections 7 and 8.
 //!
-//! A command attaches the parts that it sets. An `InstrumentDefined` or `BandsChanged` has all parts, unless the instrument has only
-//! what [`InstrumentTerms`] can hold.
+//! A command attaches only the terms that it changes. An `InstrumentDefined` or `BandsChanged` event attaches
+//! all of them, unless [`InstrumentTerms`] alone fully describes the instrument.
 
 use crate::attachment::{Attachment, attachments};
 use crate::terms::{InstrumentTerms, MAX_PRICE, MAX_QTY};
@@ -11,31 +11,33 @@ use crate::{
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// The most bands of a tick table. MiFID II has 19.
+/// The maximum number of bands in a tick table. MiFID II has 19.
 pub const MAX_TICK_BANDS: usize = 24;
-/// The most tiers of a fee schedule.
+/// The maximum number of tiers in a fee schedule.
 pub const MAX_FEE_TIERS: usize = 16;
 /// A fee rate of 100 %.
 pub const WHOLE_VALUE: i32 = 1_000_000;
 
 attachments! {
-    /// The lowest value of an instrument's orders, in the smallest unit of its currency; 0 for none. Rules 7.
+    /// The lowest value of an instrument's orders, in the smallest unit of its currency; 0 for none. Since
+    /// rules version 7.
     MinimumValue(Money);
-    /// The currency that an instrument's quantities count. Only its definition sets this.
+    /// The currency in which an instrument's quantities are denominated. It can be set only when the
+    /// instrument is defined.
     BaseAsset(CurrencyId);
     /// The quantities of new orders are multiples of this.
     Lot(Qty);
     /// 1 if the instrument is delisted, else 0.
     Delisted(u8);
-    /// In events: [`MarketTerms::grid`].
+    /// Carries [`MarketTerms::grid`] in events.
     PriceGrid(Price);
     /// In a `VerificationChanged`: the participant's tier in every fee schedule.
     FeeTier(u8);
-    /// A deposit comes from the house account `fees`, or a withdrawal goes there. Always 1.
+    /// Makes the house account `fees` the counterparty of a deposit or withdrawal. The value is always 1.
     HouseFees(u8);
 }
 
-/// The tick of the prices from one on.
+/// One row of a tick table: the tick size for prices from `from` up to the next band.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -43,7 +45,7 @@ attachments! {
 pub struct TickBand {
     /// The lowest price of the band; 0 in the first one.
     pub from: Price,
-    /// Its tick.
+    /// The tick size within this band.
     pub tick: Price,
 }
 
@@ -64,9 +66,9 @@ impl TickBand {
 )]
 #[repr(C, packed)]
 pub struct Fees {
-    /// For the resting order; below zero for a rebate.
+    /// The rate for the resting order. A negative rate is a rebate.
     pub maker: i32,
-    /// For the incoming order, and for both in an auction; never below zero.
+    /// The rate for the incoming order, and for both sides in an auction. Never negative.
     pub taker: i32,
 }
 
@@ -77,14 +79,14 @@ impl Fees {
         attached.list(AttachmentKind::FeeSchedule)
     }
 
-    /// The rate that an open buy reserves money for.
+    /// The higher of the two rates, which an open buy order must reserve funds for.
     #[inline]
     #[must_use]
     pub fn highest(self) -> i32 {
         { self.maker }.max(self.taker)
     }
 
-    /// The maker's rate in a trade with this taker, whose fee pays for a rebate.
+    /// The maker's effective rate against `taker`. A rebate is capped at the taker's fee, which funds it.
     #[inline]
     #[must_use]
     pub fn maker_against(self, taker: Self) -> i32 {
@@ -92,15 +94,15 @@ impl Fees {
     }
 }
 
-/// The balances of an opened account after an event about one of its orders.
+/// A ledger account's balances after an event about one of its orders.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[repr(C, packed)]
 pub struct Balances {
-    /// Available and withheld, in the instrument's currency.
+    /// The available and reserved balances in the quote currency.
     pub quote: [Money; 2],
-    /// The same in its base asset; zeros if it has none.
+    /// The available and reserved balances in the base asset; zeros if the instrument has none.
     pub base: [Money; 2],
 }
 
@@ -112,18 +114,18 @@ impl Attachment for Balances {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum MarketError {
-    /// The tick table.
+    /// The tick table is invalid.
     #[error(
         "a tick table has 1 to {MAX_TICK_BANDS} bands with ticks above 0. The first begins at 0, and each other one at a higher \
          price that is a multiple of its tick"
     )]
     Ticks,
-    /// The fee schedule.
+    /// The fee schedule is invalid.
     #[error(
         "a fee schedule has 1 to {MAX_FEE_TIERS} tiers. A taker's fee is 0 to 100 % of the value, and a maker's -100 to 100 %"
     )]
     Fees,
-    /// The lot.
+    /// The lot size is invalid.
     #[error("a lot is above 0, and no larger than the largest order")]
     Lot,
 }
@@ -133,11 +135,12 @@ pub enum MarketError {
 pub struct MarketTerms {
     /// Its base asset; 0 if its trades deliver shares.
     pub base: CurrencyId,
-    /// Every tick, and every price of an open order, is a multiple of this. It is the `tick` of the [`InstrumentTerms`].
+    /// Every tick, and every price of an open order, is a multiple of this. It is the `tick` of the
+    /// [`InstrumentTerms`].
     pub grid: Price,
     /// The quantities of new orders are multiples of this.
     pub lot: Qty,
-    /// It has no orders and stays closed.
+    /// Whether the instrument is delisted, in which case it has no orders and stays closed.
     pub is_delisted: bool,
     /// The lowest value of a new or changed order; 0 for none.
     pub minimum_value: Money,
@@ -147,7 +150,7 @@ pub struct MarketTerms {
     tiers: usize,
 }
 
-/// The greatest price of which both are multiples. 0 is a multiple of any.
+/// The greatest common divisor of two prices. If one is 0, returns the other.
 #[must_use]
 pub fn common_step(mut one: Price, mut other: Price) -> Price {
     while other != Price(0) {
@@ -157,7 +160,7 @@ pub fn common_step(mut one: Price, mut other: Price) -> Price {
 }
 
 impl MarketTerms {
-    /// Those of an instrument that is defined without attachments.
+    /// The market terms of an instrument that was defined without attachments.
     #[must_use]
     pub fn of(terms: &InstrumentTerms) -> Self {
         let (mut ticks, mut fees) = ([TickBand::default(); MAX_TICK_BANDS], [Fees::default(); MAX_FEE_TIERS]);
@@ -197,7 +200,7 @@ impl MarketTerms {
         Some(Self { base, grid, ..Self::of(&plain).changed_by(attached).ok()? }).filter(|_| grid > Price(0))
     }
 
-    /// Attaches all parts.
+    /// Writes the complete terms as attachments.
     pub fn write(&self, to: &mut AttachmentBuffer) {
         to.add(&BaseAsset(self.base));
         to.add_bytes(AttachmentKind::TickTable, self.ticks().as_bytes());
@@ -210,10 +213,11 @@ impl MarketTerms {
         }
     }
 
-    /// These terms with the parts that a command sets, but for the base asset. The grid becomes that of the ticks alone.
+    /// Applies the changes attached to a command, ignoring any base asset. A new tick table also resets
+    /// `grid`, without regard to open orders.
     ///
     /// # Errors
-    /// A part is invalid.
+    /// Fails if the attached tick table, fee schedule or lot size is invalid.
     pub fn changed_by(mut self, attached: Attachments<'_>) -> Result<Self, MarketError> {
         if let Some(bytes) = attached.get(AttachmentKind::TickTable) {
             self.set_ticks(<[TickBand]>::ref_from_bytes(bytes).map_err(|_| MarketError::Ticks)?)?;
@@ -234,10 +238,10 @@ impl MarketTerms {
         Ok(self)
     }
 
-    /// Replaces the tick table. The grid becomes that of these ticks.
+    /// Replaces the tick table and sets `grid` to the greatest common divisor of its ticks.
     ///
     /// # Errors
-    /// It is invalid.
+    /// Fails if the table is invalid.
     pub fn set_ticks(&mut self, ticks: &[TickBand]) -> Result<(), MarketError> {
         let is_band = |&TickBand { from, tick }: &TickBand| {
             (Price(1)..=MAX_PRICE).contains(&tick) && from <= MAX_PRICE && from.0 % tick.0 == 0
@@ -290,13 +294,14 @@ impl MarketTerms {
         &self.fees[..self.tiers]
     }
 
-    /// The fees of a participant in this tier. Those beyond the schedule pay as its last one.
+    /// The fee rates for `tier`. Tiers beyond the end of the schedule use its last entry.
     #[must_use]
     pub fn fees(&self, tier: u8) -> Fees {
         self.fees[usize::from(tier).min(self.tiers - 1)]
     }
 
-    /// Writes what [`InstrumentTerms`] can hold: the grid, the lot, and the fees of tier 0 without a rebate.
+    /// Copies the subset that [`InstrumentTerms`] can represent: the grid, the lot size and the tier 0 fees,
+    /// with any rebate clamped to zero.
     pub fn apply_to(&self, terms: &mut InstrumentTerms) {
         let Fees { maker, taker } = self.fees[0];
         (terms.tick, terms.lot) = (self.grid, self.lot);

@@ -1,4 +1,4 @@
-//! What only the exchange's messages have. The crate's root exports these modules.
+//! Message types specific to the exchange application. The crate root re-exports these modules.
 
 pub(crate) mod administration;
 pub(crate) mod attachments;

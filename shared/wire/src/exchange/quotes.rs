@@ -1,7 +1,8 @@
-//! Mass quotes and market-maker protection. Rules 6.
+//! Mass quotes and market-maker protection. Since rules version 6.
 //!
-//! A session has at most one quote for each side of an instrument. It is a limit order for the day, and has the events of one.
-//! The answer to a [`MassQuote`](crate::extra::MassQuote) is a `MassCancelled` with a [`QuoteAnswer`].
+//! A session has at most one quote per instrument and side. A quote is a day limit order and produces the
+//! usual order events. The response to a [`MassQuote`](crate::extra::MassQuote) is a `MassCancelled` event
+//! with a [`QuoteAnswer`] attached.
 
 use crate::attachment::{Attachment, AttachmentKind, Attachments, attachments};
 use crate::event::RejectReason;
@@ -9,23 +10,25 @@ use crate::terms::Side;
 use crate::{ClOrdId, InstrumentId, OrderId, Outbound, Price, Qty};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The most entries of a mass quote.
+/// The maximum number of entries in a mass quote.
 pub const MAX_QUOTES: usize = 80;
-/// The most bytes of a mass quote's attachments that come back. Those of each quote are added to them.
+/// The maximum size of a mass quote's echoed attachments. It leaves space for the attachments added to each
+/// quote.
 const MAX_RETURNED_LEN: usize = 2_048;
-/// Other orders have the number of their command. No log reaches this one, and JSON holds twice as much exactly.
+/// The base for quotes' order ids. Ordinary orders use their command's sequence number, which never gets this
+/// high. JSON numbers are exact up to twice this value.
 const FIRST_QUOTE: u64 = 1 << 52;
 /// The client order ids that the engine gives to quotes begin with this.
 const ID_PREFIX: &[u8] = b"~q";
 
 impl OrderId {
-    /// The number of the quote that this event accepts.
+    /// Derives a quote's order id from the number of its `Accepted` event.
     #[must_use]
     pub const fn of_quote(accepted: Outbound) -> Self {
         Self(FIRST_QUOTE + accepted.0)
     }
 
-    /// Whether it is the number of a quote.
+    /// Whether this order id belongs to a quote.
     #[inline]
     #[must_use]
     pub const fn is_quote(self) -> bool {
@@ -34,7 +37,8 @@ impl OrderId {
 }
 
 impl ClOrdId {
-    /// The client order id that the engine gives to the quote that this event accepts. Reports show the entry's id instead.
+    /// Derives a quote's internal client order id from the number of its `Accepted` event. Reports show the
+    /// client's quote entry id instead.
     #[must_use]
     pub fn of_quote(accepted: Outbound) -> Self {
         let mut field = [0; Self::MAX];
@@ -46,7 +50,7 @@ impl ClOrdId {
     }
 }
 
-/// The id that a report with these attachments shows for an order: that of its entry, if it is a quote.
+/// The ClOrdID to show in a report: the attached entry id for a quote, otherwise `id`.
 #[inline]
 #[must_use]
 pub fn reported_id(id: ClOrdId, attached: Attachments<'_>) -> ClOrdId {
@@ -67,32 +71,38 @@ pub enum QuoteAction {
     Cancel = 2,
     /// Cancels all quotes of the session.
     CancelAll = 3,
-    /// Only sets the protection, in the instruments of the entries. Rules 7.
+    /// Configures market-maker protection for the entries' instruments without changing any quotes. Since
+    /// rules version 7.
     Protect = 4,
 }
 
-/// Limits on the quantity that a participant's quotes trade in a window, for the instruments of a mass quote's entries. Rules 7.
+/// Market-maker protection that limits the quantity traded by a participant's quotes within a time window.
+/// Applies to the instruments in the mass quote's entries. Since rules version 7.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[repr(C, packed)]
 pub struct QuantityProtection {
-    /// The instruments join this group, whose fills count together. With 0 each counts by itself.
+    /// The group to put the instruments in. Fills are summed across a group; 0 tracks each instrument
+    /// separately.
     pub group: u16,
     /// The window in milliseconds.
     pub window_ms: u32,
-    /// Both limits are in units of 10^-decimals, at most 12. The instruments of a group can have different decimals.
+    /// The number of decimal places in both limits, at most 12. It is explicit because instruments in a group
+    /// may differ in precision.
     pub decimals: u8,
-    /// The limit of bought plus sold; 0 for none. Without either limit the instruments lose this protection.
+    /// The limit on bought plus sold quantity; 0 for none. Setting both limits to 0 removes this protection.
     pub qty: Qty,
     /// The limit of the difference between bought and sold; 0 for none.
     pub net_qty: Qty,
 }
 
 attachments! {
-    /// In a mass quote: from now on a halt cancels the session's quotes in its instrument (1), or does not (0). Rules 7.
+    /// Sets whether halting an instrument cancels the session's quotes in it (1) or not (0). Attached to a
+    /// mass quote, and stays in effect afterwards. Since rules version 7.
     PullAtHalt(u8);
-    /// The same for all its quotes, at once, when its connection ends in any way.
+    /// Sets whether all of the session's quotes are cancelled as soon as its connection ends for any reason
+    /// (1) or not (0). Since rules version 7.
     PullOnDisconnect(u8);
 }
 
@@ -101,17 +111,18 @@ attachments! {
 #[non_exhaustive]
 #[repr(u8)]
 pub enum PullReason {
-    /// The participant's quotes have reached their number of fills.
+    /// The participant's quotes reached the fill-count limit.
     Fills = 1,
-    /// They have reached their quantity in an instrument or group.
+    /// The quotes reached the traded-quantity limit for an instrument or group.
     Quantity = 2,
-    /// They have reached their net quantity there.
+    /// The quotes reached the net-quantity limit for an instrument or group.
     NetQuantity = 3,
     /// The instrument was halted.
     Halt = 4,
 }
 
-/// In the events of pulled quotes, and in the notice after them. Rules 7.
+/// Explains why quotes were pulled. Attached to each `Cancelled` event and to the `MassCancelled` that
+/// follows. Since rules version 7.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct PullCause {
@@ -131,7 +142,8 @@ impl Attachment for PullCause {
     const KIND: AttachmentKind = AttachmentKind::PullCause;
 }
 
-/// When a participant's quotes are pulled: at so many fills in a window that begins with the first of them.
+/// Market-maker protection that pulls a participant's quotes after `fills` fills within a time window. The
+/// window starts at the first of those fills.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -149,13 +161,13 @@ pub struct Protection {
 )]
 #[repr(C, packed)]
 pub struct QuoteSide {
-    /// The limit.
+    /// The limit price.
     pub price: Price,
     /// The open quantity; 0 for no quote.
     pub qty: Qty,
 }
 
-/// How a client names an entry.
+/// The fields by which a client identifies a quote entry.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -175,13 +187,13 @@ pub struct EntryName {
 )]
 #[repr(C, packed)]
 pub struct QuoteEntry {
-    /// Its ids and instrument.
+    /// The entry's ids and instrument.
     pub name: EntryName,
     /// The bid.
     pub bid: QuoteSide,
     /// The offer.
     pub offer: QuoteSide,
-    /// The [`RejectReason`] for which the gateway has found it invalid, or 0.
+    /// The [`RejectReason`] if the entry failed gateway validation, otherwise 0.
     pub refusal: u8,
 }
 
@@ -196,7 +208,7 @@ impl QuoteEntry {
         (has_room && entries.len() <= MAX_QUOTES).then_some(entries)
     }
 
-    /// Its bid or its offer.
+    /// Returns the bid for `Buy` and the offer for `Sell`.
     #[must_use]
     pub const fn side(&self, side: Side) -> QuoteSide {
         match side {
@@ -205,7 +217,8 @@ impl QuoteEntry {
         }
     }
 
-    /// Why neither side can be entered, whatever the state of the market.
+    /// Returns a reason to reject both sides regardless of market state: the entry failed gateway validation,
+    /// or its bid is not below its offer.
     #[must_use]
     pub fn problem(&self) -> Option<RejectReason> {
         let Self { bid, offer, refusal, .. } = *self;
@@ -218,21 +231,21 @@ fn reason(code: u8) -> Option<RejectReason> {
     RejectReason::try_read_from_bytes(&[code]).ok()
 }
 
-/// An entry of which a side was rejected. The session has no quote on that side.
+/// A quote entry with at least one rejected side. The session is left without a quote on that side.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct RejectedEntry {
-    /// Its ids and instrument.
+    /// The entry's ids and instrument.
     pub name: EntryName,
     /// The [`RejectReason`] of the bid and of the offer, or 0.
     pub reasons: [u8; 2],
 }
 
 impl RejectedEntry {
-    /// From rules 7, in place of a reason: market-maker protection is in force.
+    /// A special reason code meaning that market-maker protection has been triggered. Since rules version 7.
     pub const PROTECTED: u8 = u8::MAX;
 
-    /// Those that are attached to the answer of a mass quote.
+    /// The rejected entries attached to a mass quote's response.
     #[must_use]
     pub fn all_of(attached: Attachments<'_>) -> &[Self] {
         attached.list(AttachmentKind::RejectedEntries)
@@ -247,7 +260,7 @@ impl RejectedEntry {
     }
 }
 
-/// What has become of a mass quote, or of a session's quotes.
+/// The outcome of a mass quote, or of an unsolicited cancellation of quotes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[non_exhaustive]
 #[repr(u8)]
@@ -258,15 +271,15 @@ pub enum QuoteStatus {
     Cancelled = 2,
     /// All quotes of the session were cancelled.
     CancelledAll = 3,
-    /// Nothing was done, for the reason that is given.
+    /// The whole request was rejected; `QuoteAnswer::reason` says why.
     Rejected = 4,
     /// Nothing was done: the participant's quotes were pulled, and the request does not reset the protection.
     Suspended = 5,
-    /// Without a request: the protection has pulled the participant's quotes, or a halt has.
+    /// Unsolicited: market-maker protection or a halt cancelled the participant's quotes.
     Pulled = 6,
 }
 
-/// In a `MassCancelled`: it is about quotes.
+/// Marks a `MassCancelled` event as a quote acknowledgement, and carries the outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct QuoteAnswer {
@@ -274,13 +287,14 @@ pub struct QuoteAnswer {
     pub status: QuoteStatus,
     /// The [`RejectReason`] of [`QuoteStatus::Rejected`], or 0.
     pub reason: u8,
-    /// The client has asked for no answer in this case.
+    /// Whether the client opted out of receiving this response.
     pub is_unwanted: bool,
 }
 
 impl QuoteAnswer {
-    /// The answer of an event as its client gets it. A cancel that names an unknown instrument counts as rejected, although the quotes
-    /// in its other instruments are cancelled: the quotes that the client has meant may still stand.
+    /// The outcome to report to the client. A cancel that lists an unknown instrument is reported as
+    /// rejected, even though its other instruments were cancelled, because the quotes that the client meant
+    /// may still be live.
     #[must_use]
     pub fn for_client(attached: Attachments<'_>) -> Option<Self> {
         let answer: Self = attached.value()?;
@@ -299,12 +313,13 @@ impl QuoteAnswer {
     }
 }
 
-/// In the events of a quote: the id of the last entry that stated it.
+/// The id of the entry that last set a quote. Attached to the quote's events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct QuoteId(pub ClOrdId);
 
-/// In an event with which a mass quote enters, reduces or cancels a quote: the answer to the mass quote stands for its report. It holds 1.
+/// Marks an event in which a mass quote enters, reduces or cancels a quote. The client gets no separate
+/// report, because the mass quote's response covers it. The value is always 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct Requoted(pub u8);

@@ -1,8 +1,9 @@
-//! Ids and account names of up to 128 bytes. Rules 6.
+//! Ids and account names of up to 128 bytes. Since rules version 6.
 //!
-//! The 20 bytes of an id are its *key*, which indexes hold. A string that [`ClOrdId::encode`] takes is its own key. Any other has a hash
-//! for a key, and travels beside it as [`AttachmentKind::Strings`]. Readers find a key's string by hashing, so no string can pass for
-//! that of another key. A hashed key is itself a valid id that names the same thing.
+//! Message bodies and indexes store only a 20-byte *key*. If [`ClOrdId::encode`] accepts a string, the key
+//! encodes it losslessly. Otherwise the key is a hash, and the string travels in an
+//! [`AttachmentKind::Strings`] attachment. Readers match strings to keys by rehashing, so a string cannot be
+//! passed off as another key's. A hashed key is itself a valid id, and acts as an alias for the full string.
 
 use crate::attachment::MAX_RETURNED_LEN;
 use crate::text::is_printable;
@@ -10,12 +11,13 @@ use crate::{AccountName, AttachmentBuffer, AttachmentKind, Attachments, ClOrdId,
 use std::fmt;
 use std::ops::Deref;
 
-/// The most bytes of an id or an account name.
+/// The maximum length in bytes of an id or an account name.
 pub const MAX_ID_LEN: usize = 128;
 
-/// A hashed key is this and 108 bits of a cryptographic hash: finding a string for a given key is infeasible.
+/// The prefix of a hashed key. It is followed by 108 bits of a cryptographic hash, so finding a string for a
+/// given key is infeasible.
 const PREFIX: [u8; 2] = *b"~~";
-/// Letters, digits and two characters that need no escaping in a URL.
+/// The URL-safe Base64 alphabet.
 pub(crate) const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /// Why a string cannot be an id or an account name.
@@ -53,7 +55,7 @@ fn hashed(string: &[u8]) -> ClOrdId {
     zerocopy::transmute!(key)
 }
 
-/// Whether this string must travel beside its key.
+/// Whether `string` cannot be encoded in a 20-byte key and must therefore be sent as an attachment.
 #[inline]
 #[must_use]
 pub fn is_attached(string: &[u8]) -> bool {
@@ -64,16 +66,16 @@ pub fn is_attached(string: &[u8]) -> bool {
 }
 
 impl ClOrdId {
-    /// The key of this id.
+    /// Returns the 20-byte key for an id: its lossless encoding if there is one, otherwise a hash.
     ///
     /// # Errors
-    /// It is empty, too long, or not text.
+    /// The string is empty, too long or not UTF-8, or contains a control character.
     #[inline]
     pub fn key_of(string: &[u8]) -> Result<Self, IdError> {
         Self::encode(string).or_else(|_| check(string).map(|_| hashed(string)))
     }
 
-    /// Whether it looks like a hashed key, so that a string may belong to it.
+    /// Whether the id has the form of a hashed key, in which case its full string may be attached.
     #[inline]
     #[must_use]
     pub fn is_hashed(self) -> bool {
@@ -83,16 +85,16 @@ impl ClOrdId {
 }
 
 impl AccountName {
-    /// The key of this name.
+    /// Returns the 20-byte key for an account name, computed as in [`ClOrdId::key_of`].
     ///
     /// # Errors
-    /// It is empty, too long, or not text.
+    /// The string is empty, too long or not UTF-8, or contains a control character.
     #[inline]
     pub fn key_of(string: &[u8]) -> Result<Self, IdError> {
         ClOrdId::key_of(string).map(|key| zerocopy::transmute!(key))
     }
 
-    /// The same key as an id. Names and ids have the same keys.
+    /// Reinterprets the name as a [`ClOrdId`]. Both types use the same key encoding.
     #[inline]
     #[must_use]
     pub fn to_id(self) -> ClOrdId {
@@ -100,12 +102,13 @@ impl AccountName {
     }
 }
 
-/// The string of an id.
+/// An id resolved from its 20-byte key to a string.
 #[derive(Clone, Copy, Debug)]
 pub enum IdString<'a> {
-    /// It has come beside its key.
+    /// The full string, found in the message's attachments.
     Attached(&'a str),
-    /// The key holds it. Or it is missing, and the key stands for it.
+    /// The string decoded from the key. If a hashed key's attachment is missing, this is the hashed key
+    /// itself.
     Key(LongText),
 }
 
@@ -139,7 +142,8 @@ impl fmt::Display for IdString<'_> {
 }
 
 impl<'a> Attachments<'a> {
-    /// The attached strings, up to the first one that is not valid. Each follows a byte with its length.
+    /// Iterates over the attached strings, stopping at the first invalid one. Each has a one-byte length
+    /// prefix.
     pub fn strings(self) -> impl Iterator<Item = &'a str> {
         let mut rest = self.get(AttachmentKind::Strings).unwrap_or_default();
         std::iter::from_fn(move || {
@@ -158,7 +162,7 @@ impl<'a> Attachments<'a> {
         if key.is_hashed() { self.strings().find(|string| hashed(string.as_bytes()) == key) } else { None }
     }
 
-    /// The string of an id in a message with these attachments.
+    /// Resolves `key` to its attached string, falling back to decoding the key itself.
     #[inline]
     #[must_use]
     pub fn string_of(self, key: ClOrdId) -> IdString<'a> {
@@ -167,8 +171,8 @@ impl<'a> Attachments<'a> {
 }
 
 impl AttachmentBuffer {
-    /// Attaches the string of an id, unless its key holds it, it is there already, or it is not valid. Returns false if there is no room
-    /// among the attachments that come back.
+    /// Attaches an id's full string. Does nothing if the string fits in its key, is already attached or is
+    /// invalid. Returns `false` only if it would exceed the size limit for echoed attachments.
     #[inline]
     pub fn add_string(&mut self, string: &[u8]) -> bool {
         !is_attached(string) || check(string).ok().is_none_or(|string| self.append_string(string))

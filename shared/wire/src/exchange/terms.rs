@@ -56,7 +56,7 @@ choice!(
     /// Self-trade prevention: what happens if an order would match another order of its participant (FIX
     /// 2964).
     SelfTrade {
-        /// They trade.
+        /// The orders are allowed to trade with each other.
         Allow = 0,
         /// The incoming order is cancelled.
         CancelNewest = 1,
@@ -71,9 +71,9 @@ choice!(
 choice!(
     /// Whether an order may take liquidity (FIX 18=6).
     PostOnly {
-        /// It may.
+        /// The order may take liquidity.
         No = 0,
-        /// It is refused if it would match on entry.
+        /// The order is rejected if it would match on entry.
         Yes = 1,
     }
 );
@@ -102,23 +102,23 @@ choice!(
         PriceTime = 1,
         /// A share to the lead market maker, the rest to the oldest order first.
         LeadMarketMaker = 2,
-        /// In proportion to size; what rounding leaves to the oldest order first.
+        /// Allocates in proportion to order size. The rounding remainder is allocated oldest first.
         ProRata = 3,
     }
 );
 choice!(
     /// Pre-trade checks of an instrument's orders.
     Checks {
-        /// None, and no account is needed: for a venue that settles elsewhere.
+        /// No checks, and orders need no account. For venues that settle elsewhere.
         None = 0,
-        /// The account's limits.
+        /// Checks the account's risk limits.
         Risk = 1,
-        /// The account's limits and funds; fills are settled.
+        /// Checks the account's risk limits and funds, and settles fills.
         Funds = 2,
     }
 );
 choice!(
-    /// Which end of a connection cancels the session's orders (FIX 35002).
+    /// Which kinds of disconnect cancel the session's orders (FIX 35002).
     CancelWhen {
         /// FIX 35002=0: none; the orders stay.
         Never = 0,
@@ -127,7 +127,7 @@ choice!(
         Disconnected = 1,
         /// FIX 35002=2: the client logs out.
         LoggedOut = 2,
-        /// FIX 35002=3: any end.
+        /// FIX 35002=3: either a disconnect or a logout.
         Gone = 3,
     }
 );
@@ -138,33 +138,33 @@ pub const MOST_DROP_COPIES: usize = 16;
 choice!(
     /// Whether a session receives drop copies.
     DropCopy {
-        /// It receives them from now on.
+        /// The session starts receiving drop copies.
         Given = 1,
-        /// It no longer receives them.
+        /// The session stops receiving drop copies.
         Ended = 2,
     }
 );
 choice!(
-    /// The purpose of an instrument. Engines treat all alike.
+    /// Whether an instrument is for real trading or testing. Engines treat both the same.
     Purpose {
         /// Regular trading.
         Trading = 0,
-        /// Tests. The venue decides what its trades mean.
+        /// A test instrument. The venue decides how to treat its trades.
         Testing = 1,
     }
 );
 choice!(
     /// Which orders a mass cancel is for.
     MassScope {
-        /// All of a session.
+        /// All orders of one session.
         Session = 1,
-        /// Those for one instrument.
+        /// The orders in one instrument.
         Instrument = 2,
-        /// Those of one account.
+        /// The orders of one account.
         Account = 3,
-        /// All of a participant. Before rules 6 an operator's only.
+        /// All orders of one participant. Before rules version 6, only operators could use this scope.
         Participant = 4,
-        /// All: an operator's only.
+        /// Every order on the exchange. Only operators can use this scope.
         Everything = 5,
     }
 );
@@ -173,34 +173,34 @@ choice!(
     Transfer {
         /// Into the exchange.
         Deposit = 1,
-        /// Out of it.
+        /// Out of the exchange.
         Withdrawal = 2,
     }
 );
 choice!(
     /// The state of a participant's kill switch.
     Trading {
-        /// It may trade.
+        /// The participant may trade.
         Allowed = 1,
-        /// Its orders are cancelled, and new ones refused.
+        /// The participant's open orders are cancelled, and new ones are rejected.
         Stopped = 2,
     }
 );
 choice!(
     /// Verification status (KYC) of a participant.
     Verification {
-        /// Not verified, or no longer: its orders stay, new ones are refused.
+        /// The participant is not currently verified. Open orders remain, but new ones are rejected.
         Pending = 1,
-        /// It may trade.
+        /// The participant may trade.
         Verified = 2,
-        /// Its orders are cancelled, and new ones refused.
+        /// The participant's open orders are cancelled, and new ones are rejected.
         Suspended = 3,
     }
 );
 choice!(
     /// What an account may do in an instrument.
     Permission {
-        /// All that its limits allow.
+        /// The account may trade within its risk limits.
         Trade = 1,
         /// Only orders that reduce its position.
         CloseOnly = 2,
@@ -210,31 +210,31 @@ choice!(
 );
 
 choice!(
-    /// Whether a transfer moves money at once.
+    /// Whether a transfer is immediate or two-phase.
     TransferMode {
-        /// At once.
+        /// Moves the money immediately.
         Immediate = 1,
-        /// It withholds the money, until the hold is posted, voided or expired.
+        /// Reserves the money until the hold is posted, is voided or expires.
         Hold = 2,
     }
 );
 choice!(
     /// How much a transfer moves.
     AmountRule {
-        /// Exactly its amount, or nothing.
+        /// Moves the full amount or fails.
         Exact = 1,
-        /// Its amount, or what is available if that is less.
+        /// Moves the lesser of the requested amount and the available balance.
         UpToAvailable = 2,
     }
 );
 choice!(
     /// How a hold ends.
     HoldAction {
-        /// Its money, or a part, goes to the credited account. The rest is released.
+        /// Transfers all or part of the held amount to the credit account, and releases the rest.
         Post = 1,
-        /// All of it is released.
+        /// Releases the full held amount.
         Void = 2,
-        /// Its time is over, and all of it is released. Only events have this value.
+        /// The hold timed out and was released in full. Appears only in events.
         Expire = 3,
     }
 );
@@ -245,18 +245,18 @@ choice!(
         Open = 1,
         /// Only receive.
         ReceiveOnly = 2,
-        /// Neither.
+        /// The account can neither send nor receive.
         Frozen = 3,
-        /// Neither, for good. It has no money, holds and orders.
+        /// The account is permanently unable to send or receive. It has no money, holds or orders.
         Closed = 4,
     }
 );
 choice!(
     /// Whether transfers may take an account below zero.
     Overdraft {
-        /// They may not.
+        /// Transfers may not overdraw the account.
         Refused = 0,
-        /// They may.
+        /// Transfers may overdraw the account.
         Allowed = 1,
     }
 );
@@ -298,7 +298,7 @@ pub struct Terms {
     pub self_trade: SelfTrade,
     /// Whether it may take liquidity.
     pub post_only: PostOnly,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 3],
     /// The limit price; 0 for none.
     pub price: Price,
@@ -348,8 +348,7 @@ pub struct Bands {
     pub high: Price,
     /// The largest distance of an order's price from the reference price; 0 for any.
     pub collar: Price,
-    /// The reference price until the next trade; 0 for none. A new value applies from then on until the next
-    /// trade.
+    /// The reference price; 0 for none. A newly set value applies until the next trade.
     pub reference: Price,
 }
 
@@ -387,7 +386,7 @@ pub struct LeadMarketMaker {
     pub participant: ParticipantId,
     /// Its share of the quantity matched at a price level, in percent, 0 to 100.
     pub share: u8,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 3],
 }
 
@@ -397,11 +396,11 @@ pub struct LeadMarketMaker {
 )]
 #[repr(C, packed)]
 pub struct InstrumentTerms {
-    /// Its number.
+    /// The instrument's numeric id.
     pub instrument: InstrumentId,
     /// Its currency; 0 if no funds are checked.
     pub currency: CurrencyId,
-    /// Digits behind the point of a price unit.
+    /// The number of decimal places in a price.
     pub price_decimals: u8,
     /// The pre-trade checks.
     pub checks: Checks,
@@ -419,9 +418,9 @@ pub struct InstrumentTerms {
     pub algorithm: Algorithm,
     /// Its first trading phase.
     pub phase: Phase,
-    /// Its purpose.
+    /// Whether the instrument is for real trading or testing.
     pub purpose: Purpose,
-    /// Digits behind the point of a quantity: see [`Self::quantity_decimals`]. Zero before rules 3.
+    /// Holds [`Self::quantity_decimals`]. Zero before rules version 3.
     pub reserved: u8,
     /// Fee of a fill for the resting order, in millionths of its value.
     pub maker_fee: u32,
@@ -429,12 +428,11 @@ pub struct InstrumentTerms {
     pub taker_fee: u32,
 }
 
-/// The most digits behind the point of a quantity.
+/// The maximum number of decimal places in a quantity.
 pub const MAX_QUANTITY_DECIMALS: u8 = 12;
 
 impl InstrumentTerms {
-    /// Digits behind the point of a quantity: quantities count units of ten to the minus this. Engines under
-    /// rules 1 and 2 ignore them.
+    /// The number of decimal places in a quantity. Engines ignore it before rules version 3.
     #[must_use]
     pub const fn quantity_decimals(&self) -> u8 {
         self.reserved
@@ -446,7 +444,7 @@ impl InstrumentTerms {
         Self { reserved: decimals, ..self }
     }
 
-    /// Digits behind the point of a price times a quantity, both as integers.
+    /// The number of decimal places in the product of a raw price and a raw quantity.
     #[must_use]
     pub const fn value_decimals(&self) -> u8 {
         self.price_decimals.saturating_add(self.quantity_decimals())
@@ -487,18 +485,18 @@ impl InstrumentTerms {
 )]
 #[repr(C, packed)]
 pub struct CancelOnDisconnect {
-    /// Which end of the connection cancels them.
+    /// Which kinds of disconnect cancel the orders.
     pub when: CancelWhen,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: u8,
-    /// Delay in milliseconds, in which the client may return (FIX 35003); 0 for none.
+    /// The grace period for reconnecting, in milliseconds (FIX 35003); 0 for none.
     pub after_ms: u32,
 }
 
 impl CancelOnDisconnect {
     /// The largest allowed `after_ms`.
     pub const MOST_AFTER_MS: u32 = 60_000;
-    /// The orders stay.
+    /// Disables cancel on disconnect.
     pub const NEVER: Self = Self { when: CancelWhen::Never, reserved: 0, after_ms: 0 };
 
     /// How long the client may be disconnected.
@@ -528,9 +526,9 @@ pub struct RiskLimits {
     pub position: Qty,
     /// The largest volume of a day, bought and sold, including open orders.
     pub day_volume: Qty,
-    /// The most open orders.
+    /// The maximum number of open orders.
     pub open_orders: u32,
-    /// Zero.
+    /// Reserved; written as zero.
     pub reserved: [u8; 4],
 }
 
@@ -568,7 +566,8 @@ mod tests {
     }
 }
 
-/// A limit of the engines that operators can raise. The names are those of `[engine]` in the configuration.
+/// An engine capacity limit that operators can raise. The variants match the keys in the configuration's
+/// `[engine]` section.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -580,7 +579,7 @@ pub enum EngineLimit {
     Sessions = 2,
     /// Open orders.
     RestingOrders = 3,
-    /// Client order ids that are remembered.
+    /// Client order ids kept in memory for duplicate detection.
     Names = 4,
     /// Trading accounts.
     Accounts = 5,
@@ -595,7 +594,7 @@ pub enum EngineLimit {
 }
 
 impl EngineLimit {
-    /// All of them.
+    /// Every limit.
     pub const ALL: [Self; 9] = [
         Self::Instruments,
         Self::Sessions,
@@ -625,10 +624,10 @@ impl EngineLimit {
     }
 }
 
-/// The most legs of one transfer.
+/// The maximum number of legs in one transfer.
 pub const MAX_LEGS: usize = 6;
 
-/// One account's part of a transfer with several legs.
+/// One leg of a multi-leg transfer.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -636,6 +635,6 @@ pub const MAX_LEGS: usize = 6;
 pub struct TransferLeg {
     /// The account; empty for an unused leg.
     pub account: AccountName,
-    /// What it receives, in units of the currency; below zero: what it pays.
+    /// The amount in the currency's smallest unit: positive for a credit, negative for a debit.
     pub amount: i64,
 }

@@ -6,28 +6,29 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// A text whose 20 bytes can also stand for a longer one ([`long_text`]).
+/// Defines a 20-byte id type that can also hold a longer string in packed form (see [`long_text`]).
 macro_rules! id_text {
     ($(#[$doc:meta])* $name:ident) => {
         text!($(#[$doc])* $name[20]);
 
         impl $name {
-            /// A field with this text, which may have more than 20 characters if it is a UUID or another
-            /// usual id. Nodes know such fields under rules 3 only.
+            /// Encodes `text`, which may exceed 20 characters if it is a UUID or another common id format.
+            /// Such packed ids require rules version 3 or later.
             ///
             /// # Errors
-            /// The text does not fit. The error says what would.
+            /// Fails if the string does not fit. The error lists the supported formats.
             pub fn encode(text: &[u8]) -> Result<Self, LongTextError> {
                 if text.len() <= Self::MAX { Ok(Self::new(text)?) } else { long_text::encode(text).map(Self) }
             }
 
-            /// Whether the text has more than 20 characters. Then [`Self::as_bytes`] is not the text.
+            /// Whether the field holds a packed string of more than 20 characters. If so, read it with
+            /// [`Self::text`], not [`Self::as_bytes`].
             #[must_use]
             pub const fn is_encoded(&self) -> bool {
                 long_text::is_encoded(&self.0)
             }
 
-            /// The text as the client sent it. What is damaged is escaped.
+            /// Decodes the string as the client sent it, escaping any corrupt bytes.
             #[must_use]
             pub fn text(&self) -> LongText {
                 long_text::text_of(&self.0)
@@ -49,7 +50,7 @@ id_text!(
     ClOrdId
 );
 id_text!(
-    /// The name of an account of the ledger. An account of the configuration is named by its number.
+    /// A ledger account's name. An account defined in the configuration uses its numeric id as its name.
     #[derive(Serialize, Deserialize)]
     AccountName
 );
@@ -74,6 +75,6 @@ short_text!(
     CompId[32]
 );
 short_text!(
-    /// Why a gateway refuses a request, as a text for the client (FIX 58).
+    /// The explanation sent to the client when a gateway rejects a request (FIX 58).
     RefusalText[88]
 );

@@ -1,4 +1,4 @@
-//! The numbers of the exchange, each with a type of its own.
+//! Newtypes for the exchange's ids, prices, quantities and amounts.
 
 use crate::units::number_type;
 use serde::{Deserialize, Serialize};
@@ -6,44 +6,44 @@ use std::fmt;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 number_type!(
-    /// An instrument, by the number in its definition.
+    /// An instrument's numeric id.
     InstrumentId(u32)
 );
 number_type!(
-    /// An account of a participant, by the number in its definition; 0 is none.
+    /// An account's numeric id; 0 means none.
     AccountId(u32)
 );
 number_type!(
-    /// An order, by the sequence number of the command that created it.
+    /// An order's id: the sequence number of the command that created it. Quotes use [`OrderId::of_quote`]
+    /// instead.
     OrderId(u64)
 );
 number_type!(
-    /// A match between two orders, with the same number in both fills. Counted from 1 over the whole
-    /// exchange.
+    /// A trade's id, shared by both fills. Ids count from 1 across the whole exchange.
     TradeId(u64)
 );
 number_type!(
-    /// A price in units of ten to the minus `price_decimals` of its instrument.
+    /// A fixed-point price with the instrument's `price_decimals` decimal places.
     Price(i64)
 );
 number_type!(
-    /// A quantity in units of ten to the minus `quantity_decimals` of its instrument.
+    /// A fixed-point quantity with the instrument's `quantity_decimals` decimal places.
     Qty(u64)
 );
 number_type!(
-    /// A sum of price times quantity, in units of ten to the minus `value_decimals` of the instrument.
+    /// A fixed-point sum of price times quantity, with the instrument's `value_decimals` decimal places.
     Notional(u128)
 );
 number_type!(
-    /// A currency, by the number in its definition.
+    /// A currency's numeric id.
     CurrencyId(u16)
 );
 number_type!(
-    /// A participant, which owns accounts and sessions, by the number in its definition; 0 is none.
+    /// The numeric id of a participant, which owns accounts and sessions; 0 means none.
     ParticipantId(u32)
 );
 number_type!(
-    /// An amount of money in units of ten to the minus `decimals` of its currency.
+    /// A fixed-point amount of money with the currency's `decimals` decimal places.
     Money(i128)
 );
 

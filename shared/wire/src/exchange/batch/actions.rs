@@ -1,5 +1,7 @@
-//! The bodies of operations. One that is also a command of its own has that command's kind and bytes, without session and message
-//! number. So a request is recognised when it comes again in the other form.
+//! The bodies of ledger operations.
+//!
+//! An operation that also exists as a standalone command has the same kind and layout, minus the session and
+//! client sequence number. The engine therefore recognises a retry even if it arrives in the other form.
 
 use super::LinkState;
 use crate::bodies::bodies;
@@ -10,12 +12,12 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unali
 
 /// The body of an operation.
 pub trait ActionBody: IntoBytes + Immutable {
-    /// Its kind byte.
+    /// The kind byte that identifies this body type on the wire.
     const KIND: ActionKind;
 }
 
 bodies! {
-    /// The kind byte of an operation. Rejections and repetitions name it.
+    /// The kind byte of an operation. `TransferRejected` and `TransferRepeated` events include it.
     #[non_exhaustive]
     kinds ActionKind;
     /// The body of an operation, read in place.
@@ -23,107 +25,107 @@ bodies! {
     views Action;
     carried by ActionBody;
 
-    /// As [`OpenAccount`](crate::command::OpenAccount).
+    /// The batch equivalent of [`OpenAccount`](crate::command::OpenAccount).
     0x30 Open {
         /// The account.
         name: AccountName,
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
     }
 
-    /// As [`TransferMoney`](crate::command::TransferMoney).
+    /// The batch equivalent of [`TransferMoney`](crate::command::TransferMoney).
     0x31 Transfer {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
-        /// The account that pays.
+        /// The account to debit (the payer).
         debit: AccountName,
-        /// The account that receives.
+        /// The account to credit (the payee).
         credit: AccountName,
         /// The amount.
         amount: Money,
         /// The currency.
         currency: CurrencyId,
-        /// A number of the caller's own.
+        /// A client-defined code, echoed in events.
         code: u16,
-        /// At once, or as a hold.
+        /// Whether to transfer immediately or place a hold.
         mode: TransferMode,
-        /// Exactly the amount, or at most what is available.
+        /// Whether a partial amount may be transferred if funds are insufficient.
         rule: AmountRule,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
         /// Seconds after which a hold expires; 0 for never.
         timeout: u32,
-        /// Bytes of the caller's own.
+        /// An opaque client reference, echoed in events.
         reference: [u8; 16],
     }
 
-    /// As [`ResolveHold`](crate::command::ResolveHold).
+    /// The batch equivalent of [`ResolveHold`](crate::command::ResolveHold).
     0x32 Resolve {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The id of the hold.
         hold: ClOrdId,
-        /// How much is posted; 0 for all, and for a void.
+        /// The amount to post, or 0 for the full hold. Must be 0 when voiding.
         amount: Money,
         /// Post or void.
         action: HoldAction,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 7],
     }
 
     /// A transfer between several accounts. Its [`Leg`]s are attached.
     0x33 Legs {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The currency.
         currency: CurrencyId,
-        /// A number of the caller's own.
+        /// A client-defined code, echoed in events.
         code: u16,
-        /// Bytes of the caller's own.
+        /// An opaque client reference, echoed in events.
         reference: [u8; 16],
     }
 
-    /// As [`SendMoney`](crate::command::SendMoney).
+    /// The batch equivalent of [`SendMoney`](crate::command::SendMoney).
     0x34 Remit {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
-        /// The account that pays.
+        /// The account to debit (the payer).
         debit: AccountName,
         /// The transit account of the other cluster.
         via: AccountName,
-        /// The account that receives there.
+        /// The account to credit in the destination cluster.
         credit: AccountName,
         /// The amount.
         amount: Money,
         /// The currency.
         currency: CurrencyId,
-        /// A number of the caller's own.
+        /// A client-defined code, echoed in events.
         code: u16,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 4],
-        /// Bytes of the caller's own.
+        /// An opaque client reference, echoed in events.
         reference: [u8; 16],
     }
 
-    /// As [`ResolveSent`](crate::command::ResolveSent).
+    /// The batch equivalent of [`ResolveSent`](crate::command::ResolveSent).
     0x35 ResolveSent {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The participant that has sent the money.
         participant: ParticipantId,
-        /// Its id for the transfer.
+        /// The id that `participant` gave the cross-cluster transfer.
         sent: ClOrdId,
         /// Post or void.
         action: HoldAction,
-        /// Why the other cluster has refused the money; 0 if it has not said.
+        /// The destination cluster's reject reason; 0 if it gave none.
         reason: u8,
-        /// Zero.
+        /// Reserved; written as zero.
         reserved: [u8; 2],
     }
 
     /// Freezes, reopens or closes an account of the sender.
     0x37 SetStatus {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The account.
         account: AccountName,
@@ -131,64 +133,67 @@ bodies! {
         status: AccountStatus,
     }
 
-    /// Sets the bounds of a balance of the sender.
+    /// Sets the lower and upper bounds on one of the sender's balances.
     0x38 SetBounds {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The account.
         account: AccountName,
         /// The currency.
         currency: CurrencyId,
-        /// No payment takes the available balance below this; a credit limit is below zero. [`NO_LOWEST`] for the default.
+        /// Debits may not take the available balance below this. A negative value is a credit limit;
+        /// [`NO_LOWEST`] selects the default.
         lowest: Money,
         /// No transfer takes the whole balance above this. [`NO_HIGHEST`] for no limit.
         highest: Money,
     }
 
-    /// Replaces the metadata of an account of the sender by what is attached.
+    /// Replaces the metadata of one of the sender's accounts with the attached metadata.
     0x39 Describe {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The account.
         account: AccountName,
     }
 
-    /// Replaces what this cluster relies on in the log of another one.
+    /// Compare-and-swaps the [`LinkState`], which records the position in another cluster's log that this
+    /// cluster depends on.
     0x3A Link {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The transit account of the other cluster, which the sender owns.
         via: AccountName,
-        /// The state that the sender has seen. With any other one nothing changes. Only `repair` is compared if a repair begins.
+        /// The expected current state. On a mismatch, nothing changes. When starting a repair, only the
+        /// `repair` field is compared.
         expected: LinkState,
         /// The new state.
         next: LinkState,
     }
 
-    /// An API key creates another one for its participant. A `SessionAssigned` follows the answer.
+    /// Lets an API key create another key for the same participant. A `SessionAssigned` follows the response.
     0x3B AddKey {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// What the new key may do.
         scopes: Scopes,
-        /// It is valid before this time; 0 for ever.
+        /// When the key expires; 0 if it never does.
         expires: Nanos,
-        /// Its token.
+        /// The hash of the new key's token.
         token: TokenHash,
     }
 
-    /// An API key revokes one of its participant.
+    /// Lets an API key revoke one of its participant's keys.
     0x3C RemoveKey {
-        /// The id of the request.
+        /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The key.
         key: SessionId,
     }
 }
 
-/// The lower bound of a balance that has none: zero, or what an operator's overdraft allows.
+/// Sentinel for the default lower bound on a balance: zero, unless an operator has allowed an overdraft.
 pub const NO_LOWEST: Money = Money(i128::MIN);
-/// The upper bound of a balance that has none.
+/// Sentinel for a balance without an upper bound.
 pub const NO_HIGHEST: Money = Money(i128::MAX);
 
 /// One leg of [`Legs`].
@@ -199,15 +204,16 @@ pub const NO_HIGHEST: Money = Money(i128::MAX);
 pub struct Leg {
     /// The account.
     pub account: AccountName,
-    /// What it receives; below zero: what it pays.
+    /// The leg's amount: positive for a credit, negative for a debit.
     pub amount: Money,
 }
 
-/// Bytes of session and message number, with which a command to the ledger begins.
+/// The size of the `session` and `client_seq` fields that start every ledger command.
 pub(super) const SENDER_LEN: usize = 8;
 
 impl<'a> Action<'a> {
-    /// The operation that a command is. `None` for other commands, and for `TransferLegs`, whose legs have another layout.
+    /// Views a standalone ledger command as the equivalent operation. Returns `None` for non-ledger commands
+    /// and for `TransferLegs`, whose layout differs.
     #[must_use]
     pub fn of_command(command: &Command<'a>) -> Option<Self> {
         let bytes = match *command {
@@ -221,7 +227,7 @@ impl<'a> Action<'a> {
         Self::read(command.kind() as u8, &bytes[SENDER_LEN..]).ok()
     }
 
-    /// The id of the request.
+    /// The request's id, which is its idempotency key.
     #[inline]
     #[must_use]
     pub const fn id(&self) -> ClOrdId {
@@ -261,7 +267,8 @@ impl<'a> Action<'a> {
         }
     }
 
-    /// The operation that has caused an `AccountStatusChanged`, if no operator has; or that was refused with `UnknownHold`.
+    /// Returns the operation attached to an event. It is present on an `AccountStatusChanged` that no
+    /// operator caused, and on an `UnknownHold` rejection.
     #[must_use]
     pub fn of_event(attachments: crate::Attachments<'a>) -> Option<Self> {
         let (kind, body) = attachments.get(crate::AttachmentKind::Change)?.split_first()?;

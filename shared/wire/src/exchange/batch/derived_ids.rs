@@ -1,47 +1,51 @@
-//! Ids that follow from other ids, and never from a position in the log: a cluster that has lost history gives the same request the same
-//! id again, and another request another one.
+//! Idempotency keys for forwarded transfers, reversals and repairs.
+//!
+//! They are derived from other ids, never from a log position. Even after a cluster loses part of its log and
+//! reuses positions, the same request gets the same key and different requests get different keys.
 
 use crate::strings::DIGITS;
 use crate::{AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// What has given an account the money that is sent to another cluster.
+/// What triggered a cross-cluster transfer: a direct request, or money reaching an account that has moved.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[non_exhaustive]
 #[repr(u8)]
 pub enum ForwardStep {
-    /// Nothing: a client has sent it there.
+    /// A client requested the cross-cluster transfer directly.
     Sent = 1,
-    /// A transfer, or a leg.
+    /// A transfer, or a leg of one, credited the moved account.
     Transfer = 2,
-    /// The post of a hold.
+    /// A hold was posted to the moved account.
     Post = 3,
-    /// What a hold has released.
+    /// A hold on the moved account released its funds.
     Release = 4,
     /// An operator's deposit.
     Deposit = 5,
-    /// The account has moved with it.
+    /// The account held the money when it was moved.
     Move = 6,
 }
 
-/// The request behind a `MoneySent`.
+/// Identifies the request that led to a `MoneySent` event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct Origin {
     /// The participant that pays; 0 for an operator.
     pub participant: ParticipantId,
-    /// Its id for the transfer, the hold or the deposit. For a move: how often the account has moved money of the currency, in digits.
+    /// The payer's id for the transfer, hold or deposit. For an account move, the count of the account's
+    /// moves in this currency, as digits.
     pub request: ClOrdId,
-    /// What the request did.
+    /// How the request triggered the cross-cluster transfer.
     pub step: ForwardStep,
-    /// What the account has received by it.
+    /// The amount that the request credited to the account.
     pub amount: Money,
 }
 
-/// `~>`, the letter and 102 bits of a cryptographic hash, so that clients cannot choose requests with the same id. Ids of rules 5 have a
-/// lowercase hexadecimal digit in the letter's place.
+/// Builds an id from `~>`, `letter` and 102 bits of a hash of `parts`. The hash is cryptographic so that
+/// clients cannot craft collisions. Ids generated under rules version 5 cannot collide either: they have a
+/// lowercase hexadecimal digit in place of `letter`.
 fn derive(letter: u8, parts: &[&[u8]]) -> ClOrdId {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
@@ -56,7 +60,8 @@ fn derive(letter: u8, parts: &[&[u8]]) -> ClOrdId {
 }
 
 impl Origin {
-    /// The id under which the money follows an account that has moved. `attempt` is 0 unless that id is taken.
+    /// The id of the transfer that forwards this money to a moved account. Pass 0 for `attempt` unless the
+    /// resulting id is already taken.
     #[must_use]
     pub fn forwarded_id(&self, account: AccountName, currency: CurrencyId, attempt: u32) -> ClOrdId {
         let Self { participant, request, step, .. } = *self;
@@ -76,13 +81,15 @@ impl Origin {
 }
 
 impl ClOrdId {
-    /// The id of the transfer that reverses the one with this id. So a transfer is reversed once.
+    /// The id of the transfer that reverses `original`. Because it is deterministic, a transfer can be
+    /// reversed only once.
     #[must_use]
     pub fn of_reversal(original: Self) -> Self {
         derive(b'R', &[IntoBytes::as_bytes(&original)])
     }
 
-    /// An id that no client can use, for what a repair books under a name of its choice.
+    /// Derives the id for a cross-cluster repair's booking from an arbitrary `name`. Clients cannot use such
+    /// ids.
     #[must_use]
     pub fn of_repair(name: &[u8]) -> Self {
         derive(b'X', &[name])

@@ -1,4 +1,4 @@
-//! What is attached to operations, to their events, and to operators' commands about the ledger.
+//! Attachments for ledger operations, their events, and operators' ledger commands.
 
 use super::Origin;
 use crate::attachment::Attachment;
@@ -18,112 +18,133 @@ macro_rules! layouts {
 }
 
 layouts! {
-    /// The events of a cluster from one start of a sequencer to the next: the chain of the `EpochStart`, or of the `RulesVersion` that
-    /// activated rules 6 if that came later. A cluster that is restored continues with another one.
+    /// Identifies a cluster's history during one epoch. A restored cluster always continues under a new id.
+    ///
+    /// The id is the chain hash of the `EpochStart`, or of the `RulesVersion` that activated rules version 6
+    /// if that came later.
     HistoryId {
-        /// The chain; 0 for none.
+        /// The chain hash; 0 for none.
         chain: u64,
     }
 
-    /// What a cluster relies on in the log of another one.
+    /// The position in another cluster's log that this cluster's ledger depends on. Used to detect that the
+    /// other cluster has lost history.
     LinkState {
         /// The other cluster's history; 0 while the two are not linked.
         history: HistoryId,
-        /// The last event of that history on which something here depends.
+        /// The other cluster's latest event that this cluster depends on.
         event: Outbound,
-        /// Odd while a repair runs: its random number. Even while transfers run: 0, or one more than that of the last repair, so that
-        /// requests from before it no longer pass.
+        /// A fencing token for cross-cluster repairs. During a repair it is a random odd number. In normal
+        /// operation it is even: 0 at first, then the last repair's number plus one, so that requests from
+        /// before that repair are rejected.
         repair: u64,
     }
 
-    /// An operation depends on an event of another cluster. It is refused, and uses no id, unless history and repair are those of the
-    /// [`LinkState`]; during a repair the history must be this cluster's own. Comes back in its events.
+    /// Declares that an operation depends on an event in another cluster. Echoed in the operation's events.
+    ///
+    /// The history id and repair number must match the stored [`LinkState`], except that during a repair the
+    /// history id must be this cluster's own. Otherwise the operation is rejected without consuming its
+    /// idempotency key.
     Partner {
-        /// The transit account of that cluster, which the sender owns.
+        /// The other cluster's transit account, which the sender must own.
         via: AccountName,
-        /// The position there, and the repair that sends the operation.
+        /// The required position in the other cluster's log, and the repair number under which the operation
+        /// is sent.
         relies_on: LinkState,
-        /// 1 if the money follows an account that has moved, else 0.
+        /// 1 if the money is being forwarded to a moved account, otherwise 0.
         is_forwarded: u8,
     }
 
-    /// A repair books a lost request again in the name of its participant, whatever status and funds are. Needs a [`Partner`] with the
-    /// running repair. Comes back in its events.
+    /// Lets a cross-cluster repair rebook a lost request on behalf of its participant, bypassing status and
+    /// funds checks. Requires a [`Partner`] with the current repair number. Echoed in the operation's events.
     Rebook {
-        /// The participant whose id the operation uses.
+        /// The participant whose idempotency key the operation consumes.
         participant: ParticipantId,
-        /// What a transfer of at most the available money had moved; else 0.
+        /// For an `UpToAvailable` transfer, the amount originally moved; otherwise 0.
         amount: Money,
     }
 
-    /// The day or moment for which a transfer counts in the caller's books. Comes back in its events.
+    /// The date or time at which a transfer takes effect in the client's books. Echoed in the transfer's
+    /// events.
     ValueDate {
-        /// It changes nothing in the order of the log.
+        /// The value date. It does not affect the order of execution.
         at: Nanos,
     }
 
-    /// A transfer takes back an earlier one of its participant. Its id is [`ClOrdId::of_reversal`]. Comes back in its events.
+    /// Marks a transfer as the reversal of an earlier one by the same participant. The reversal's id comes
+    /// from [`ClOrdId::of_reversal`]. Echoed in its events.
     Reverses {
         /// The id of the original.
         original: ClOrdId,
     }
 
-    /// Attached to the events with which an operation, or a command to the ledger, is answered.
+    /// Correlates a response event with the ledger operation or standalone ledger command that produced it.
     Step {
-        /// By which the engine recognises the request; see [`Fingerprints`](super::Fingerprints).
+        /// The request hash that the engine uses to recognise retries; see
+        /// [`Fingerprints`](super::Fingerprints).
         fingerprint: u64,
-        /// The `token` of the batch; 0 for another command, and in a report to another session.
+        /// The batch's `token`. It is 0 for a standalone command, and in reports to sessions other than the
+        /// sender.
         token: u64,
-        /// The operation's place in the batch, from 1.
+        /// The operation's 1-based index in the batch.
         number: u8,
-        /// [`Step::USES_ID`] and [`Step::OWN_CREDIT`].
+        /// A bit set of [`Step::USES_ID`] and [`Step::OWN_CREDIT`].
         flags: u8,
-        /// Distance to the first event of the chain.
+        /// The distance, in events, back to the first event of this chain of linked operations.
         back: u16,
     }
 
-    /// The code and reference of the request, in events whose body has none: legs, and the end of a hold. Left out if both are zero.
+    /// Carries the request's code and reference on events whose bodies lack them (`LegPosted` and
+    /// `HoldResolved`). Omitted if both are zero.
     Label {
-        /// A number of the caller's own.
+        /// A client-defined code, echoed in events.
         code: u16,
-        /// Bytes of the caller's own.
+        /// An opaque client reference, echoed in events.
         reference: [u8; 16],
     }
 
-    /// An operator's `MoveMoney`, `SetAccountStatus` or `MoveAccount` names its account so, and not by number.
+    /// Identifies the account of a `MoveMoney`, `SetAccountStatus` or `MoveAccount` by name instead of
+    /// numeric id.
     NamedAccount {
         /// The name.
         name: AccountName,
     }
 
-    /// An operator's `MoveMoney` is executed once under this id. Comes back in its event.
+    /// The idempotency key of an operator's `MoveMoney`. Echoed in the resulting event.
     MovementId {
         /// The id.
         id: ClOrdId,
     }
 
-    /// In a `MoneyTransferred` or `HoldResolved` whose paying account is not that of the participant that has asked for it.
+    /// Attached to a `MoneyTransferred` or `HoldResolved` when the requesting participant does not own the
+    /// debit account.
     Custodian {
-        /// The one that has asked, and whose id it uses.
+        /// The requesting participant, whose idempotency key the request consumes.
         participant: ParticipantId,
     }
 
-    /// A `LedgerBatch` is answered with [compact events](crate::event::compact) where that is possible.
+    /// Asks the engine to respond to a `LedgerBatch` with [compact events](crate::event::compact) where
+    /// possible.
     CompactEvents {
         /// Always 1.
         is_wanted: u8,
     }
 
-    /// The operations of a `LedgerBatch` that keep their order: unless such an operation begins a request, it is turned away if the one
-    /// before it was. Before the first one stands the last of the session's batch whose token is one less. Rules 7.
+    /// Marks the operations of a `LedgerBatch` that must not overtake their predecessor. Since rules
+    /// version 7.
+    ///
+    /// If the predecessor got a retryable rejection, so does the marked operation, unless it begins a new
+    /// request. The first operation's predecessor is the last operation of the session's batch with
+    /// `token - 1`.
     InOrder {
-        /// A bit for each, the lowest for the first one.
+        /// One bit per operation; bit 0 is the first.
         places: u128,
     }
 
-    /// What an operator allows a participant. Attached to the `VerificationChanged` that `SetLedgerRights` causes.
+    /// The ledger privileges that an operator has granted a participant. Attached to the
+    /// `VerificationChanged` that `SetLedgerRights` produces.
     LedgerRights {
-        /// [`LedgerRights::CREDIT`], [`LedgerRights::COORDINATE`] and [`LedgerRights::CUSTODY`].
+        /// A bit set of [`LedgerRights::CREDIT`], [`LedgerRights::COORDINATE`] and [`LedgerRights::CUSTODY`].
         bits: u8,
     }
 }
@@ -138,7 +159,8 @@ macro_rules! attached {
 attached!(HistoryId Partner Rebook ValueDate Reverses Step Label NamedAccount MovementId LedgerRights Origin Custodian CompactEvents InOrder);
 
 impl InOrder {
-    /// Whether the operation at this place, from 0, is turned away after the one before it.
+    /// Whether the operation at 0-based index `place` must be rejected if its predecessor got a retryable
+    /// rejection.
     #[must_use]
     pub const fn follows(self, place: u8, operation: &super::Operation<'_>) -> bool {
         self.places >> place & 1 != 0 && !operation.begins_request
@@ -146,7 +168,7 @@ impl InOrder {
 }
 
 impl LinkState {
-    /// Whether a repair has stopped transfers.
+    /// Whether a cross-cluster repair is running, which suspends transfers over this link.
     #[must_use]
     pub const fn is_in_repair(self) -> bool {
         self.repair % 2 == 1
@@ -154,24 +176,25 @@ impl LinkState {
 }
 
 impl Step {
-    /// The request has used its id for the first time, for good.
+    /// Flag: this request was the first to use its idempotency key, and has permanently consumed it.
     pub const USES_ID: u8 = 1;
-    /// The account that receives belongs to the sender, who may see its balance.
+    /// Flag: the sender owns the credit account and may therefore see its balance.
     pub const OWN_CREDIT: u8 = 2;
 
-    /// Whether it has this flag.
+    /// Whether `flag` is set.
     #[must_use]
     pub const fn has(self, flag: u8) -> bool {
         self.flags & flag != 0
     }
 
-    /// The position of everything that the chain has done: its first event. `event` is the one with this attachment.
+    /// The number of the linked chain's first event, which serves as the position of the whole chain. `event`
+    /// is the event that carries this attachment.
     #[must_use]
     pub const fn position(self, event: Outbound) -> Outbound {
         Outbound(event.0.saturating_sub(self.back as u64))
     }
 
-    /// As the only attachment of an event.
+    /// Encodes the step for use as an event's only attachment.
     #[inline]
     #[must_use]
     pub const fn encoded(self) -> EncodedStep {
@@ -185,7 +208,7 @@ impl Step {
 pub struct EncodedStep(u8, u16, Step);
 
 impl EncodedStep {
-    /// The attachments that consist of it.
+    /// Views the step as an attachment list with one entry.
     #[inline]
     #[must_use]
     pub fn attachments(&self) -> Attachments<'_> {
@@ -194,54 +217,60 @@ impl EncodedStep {
 }
 
 impl LedgerRights {
-    /// It may give its accounts credit limits.
+    /// The participant may set credit limits on its accounts.
     pub const CREDIT: u8 = 1;
-    /// It may open accounts whose names begin with `to-`.
+    /// The participant may open transit accounts, whose names start with `to-`.
     pub const COORDINATE: u8 = 2;
-    /// It may pay from the accounts of other participants, as the payment service does for pay-outs, refunds and disputes.
+    /// The participant may debit other participants' accounts, as the payment service does for pay-outs,
+    /// refunds and disputes.
     pub const CUSTODY: u8 = 4;
     /// All rights with their names.
     pub const NAMED: [(&str, u8); 3] =
         [("credit", Self::CREDIT), ("coordinate", Self::COORDINATE), ("custody", Self::CUSTODY)];
 
-    /// Whether it has this right.
+    /// Whether `right` is granted.
     #[must_use]
     pub const fn has(self, right: u8) -> bool {
         self.bits & right != 0
     }
 }
 
-/// Why the ledger has refused a request, where the released reason does not say it. Each names the reason that it comes with.
+/// Refines a ledger rejection for which the released `RejectReason` values are too coarse. Each variant lists
+/// the reason that accompanies it.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[non_exhaustive]
 #[repr(u8)]
 pub enum RefusalDetail {
-    /// Another operation of the chain was refused; with that one's reason.
+    /// Another operation in the linked chain failed. Sent with that operation's reason.
     LinkedFailed = 1,
-    /// The batch ends with a linked operation, or the chain has an id twice, or an operation that cannot be linked; `OutOfRange`.
+    /// The linked chain is unterminated, repeats an id, or contains an operation that cannot be linked. Sent
+    /// with `OutOfRange`.
     InvalidChain = 2,
-    /// The balance would rise above its upper bound; `OutOfRange`.
+    /// The balance would exceed its upper bound. Sent with `OutOfRange`.
     UpperBound = 3,
-    /// An operator has not allowed the participant credit limits; `NotPermitted`.
+    /// The participant lacks the right to set credit limits. Sent with `NotPermitted`.
     NoCreditRight = 4,
-    /// An operator has set the status, and only an operator changes it; `AccountStatus`.
+    /// An operator set the account's status, so only an operator can change it. Sent with `AccountStatus`.
     SetByOperator = 5,
-    /// Only its owner pays into a transit account; `AccountNotPermitted`.
+    /// Only a transit account's owner may pay into it. Sent with `AccountNotPermitted`.
     TransitAccount = 6,
-    /// The name is kept for a transit account, another participant or the operators; `AlreadyDefined`.
+    /// The account name is reserved for a transit account, another participant or the operators. Sent with
+    /// `AlreadyDefined`.
     ReservedName = 7,
-    /// The link to the other cluster is in another state than the operation names; `IdUnchecked`.
+    /// The link to the other cluster is not in the state that the operation expects. Sent with `IdUnchecked`.
     LinkChanged = 8,
-    /// The API key is unknown, revoked or expired, lacks the scope, or the session may not act for it; `NotPermitted`.
+    /// The API key is unknown, revoked or expired, lacks the scope, or may not be used by this session. Sent
+    /// with `NotPermitted`.
     KeyNotPermitted = 9,
-    /// The key's participant has sent too much, or the operation is [`InOrder`] behind one that was turned away; `BookFull`. The operation may be accepted later.
+    /// The key's participant exceeded its quota, or the operation is [`InOrder`] and its predecessor got a
+    /// retryable rejection. Sent with `BookFull`. A retry may succeed.
     OverQuota = 10,
 }
 
 impl TransferRejected {
-    /// What the reason does not say. Rules 6.
+    /// The detail that refines `reason`, if any. Since rules version 6.
     #[must_use]
     pub fn detail(&self) -> Option<RefusalDetail> {
         RefusalDetail::try_read_from_bytes(&[self.reserved]).ok()

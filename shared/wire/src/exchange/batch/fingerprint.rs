@@ -1,4 +1,8 @@
-//! The hash of a request's fields, by which the engine recognises it when it comes again.
+//! Request fingerprints: 64-bit hashes that let the engine tell a retry from a different request with the
+//! same idempotency key, without storing the request.
+//!
+//! A standalone command and the equivalent batch operation have the same fingerprint, whichever session sends
+//! them.
 
 use super::actions::SENDER_LEN;
 use super::{Action, ActionKind, Legs, Operation};
@@ -8,11 +12,12 @@ use crate::{AttachmentKind, SessionId};
 use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes;
 
-/// The attachments that are part of the request. The others say how it travels.
+/// The attachments that a request's fingerprint covers. The others only describe how the request is
+/// delivered.
 pub const REQUEST_ATTACHMENTS: [AttachmentKind; 4] =
     [AttachmentKind::Legs, AttachmentKind::Metadata, AttachmentKind::ValueDate, AttachmentKind::Reverses];
 
-/// The 16 bytes that stand for a text as a reference.
+/// Hashes a string into a transfer's 16-byte `reference` field.
 #[must_use]
 pub fn reference_of(text: &str) -> [u8; 16] {
     zerocopy::transmute!(
@@ -21,7 +26,7 @@ pub fn reference_of(text: &str) -> [u8; 16] {
 }
 
 impl TransferLegs {
-    /// The hash of its fields.
+    /// Hashes the request's fields, excluding the session and client sequence number.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         XxHash3_64::oneshot_with_seed(ActionKind::Legs as u64, &self.as_bytes()[SENDER_LEN..])
@@ -38,7 +43,8 @@ impl super::Transfer {
 }
 
 impl Operation<'_> {
-    /// The hash of its fields. It is that of the command which asks for the same, if there is one.
+    /// Hashes the operation's fields. The result equals the fingerprint of the equivalent standalone command,
+    /// if one exists.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         let mut hash = XxHash3_64::oneshot_with_seed(self.action.kind() as u64, self.action.bytes());
@@ -57,7 +63,8 @@ impl Operation<'_> {
         hash
     }
 
-    /// The command that asks for the same legs, without session and message number; `None` if it cannot hold them.
+    /// Converts a multi-leg operation to the equivalent standalone command, with session and sequence
+    /// number 0. Returns `None` if that command cannot represent it.
     #[must_use]
     pub fn as_legs_command(&self) -> Option<TransferLegs> {
         let Action::Legs(&Legs { id, currency, code: 0, reference }) = self.action else { return None };
@@ -70,7 +77,8 @@ impl Operation<'_> {
     }
 }
 
-/// The fingerprints of the operations of a chain. Each depends on the whole chain and on its place there.
+/// The fingerprints of a chain of linked operations. Each depends on the whole chain and on the operation's
+/// index in it.
 #[derive(Clone, Copy, Debug)]
 pub struct Fingerprints {
     chain: u64,
@@ -78,7 +86,7 @@ pub struct Fingerprints {
 }
 
 impl Fingerprints {
-    /// Those of this chain.
+    /// Hashes a chain of linked operations.
     pub fn of<'a>(chain: impl IntoIterator<Item = Operation<'a>>) -> Self {
         let mut hashes = chain.into_iter().map(|operation| operation.fingerprint());
         let first = Self { chain: hashes.next().unwrap_or(0), is_single: true };
@@ -88,7 +96,8 @@ impl Fingerprints {
         })
     }
 
-    /// That of the operation at this place, from 0. An operation that stands alone has [`Operation::fingerprint`].
+    /// The fingerprint of the operation at 0-based index `place`. For an unlinked operation, it equals
+    /// [`Operation::fingerprint`].
     #[must_use]
     pub fn at(self, place: usize) -> u64 {
         if self.is_single {

@@ -1,12 +1,17 @@
-//! Ledger batches: many operations in one [`LedgerBatch`](crate::extra::LedgerBatch) command. Rules 6; `docs/internals/ledger.md` has the rules.
+//! The encoding of ledger batches: many operations in one [`LedgerBatch`](crate::extra::LedgerBatch) command.
+//! Since rules version 6; `docs/internals/ledger.md` specifies the semantics.
 //!
-//! | file | job |
+//! Each operation has its own idempotency key and response. Consecutive operations can be linked into a chain
+//! that executes atomically. [`Operations::read`] validates the whole batch up front, so iteration cannot
+//! fail halfway through.
+//!
+//! | file | contents |
 //! |---|---|
-//! | `actions` | the bodies of operations |
-//! | `details` | what is attached to operations and to their events |
-//! | `fingerprint` | the hash by which a repeated request is recognised |
-//! | `derived_ids` | ids that follow from other ids |
-//! | `recall` | the first answers of ids that the engine may have forgotten |
+//! | `actions` | operation bodies |
+//! | `details` | attachments for operations and their events |
+//! | `fingerprint` | the request hash used to recognise retries |
+//! | `derived_ids` | idempotency keys derived from other ids |
+//! | `recall` | original outcomes for keys that the engine may have evicted |
 
 mod actions;
 mod derived_ids;
@@ -25,17 +30,17 @@ use crate::keys::ActsFor;
 use crate::{AttachmentBuffer, AttachmentKind, Attachments, ClOrdId, ParticipantId, Rules, Seq};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The most operations of a batch.
+/// The maximum number of operations in a batch.
 pub const MAX_OPERATIONS: usize = 128;
-/// The most bytes of all operations of a batch.
+/// The maximum length in bytes of all operations of a batch.
 pub const MAX_OPERATIONS_LEN: usize = 7_680;
-/// The most legs of a [`Legs`] operation.
+/// The maximum number of legs in a [`Legs`] operation.
 pub const MAX_BATCH_LEGS: usize = 32;
-/// The most bytes of [`AttachmentKind::Metadata`].
+/// The maximum length in bytes of [`AttachmentKind::Metadata`].
 pub const MAX_METADATA_LEN: usize = 1_024;
-/// The most bytes of [`AttachmentKind::Carried`].
+/// The maximum length in bytes of [`AttachmentKind::Carried`].
 pub const MAX_CARRIED_LEN: usize = 2_560;
-/// The most bytes of [`AttachmentKind::Reference`].
+/// The maximum length in bytes of [`AttachmentKind::Reference`].
 pub const MAX_REFERENCE_LEN: usize = 128;
 
 /// The operation succeeds or fails together with the next one.
@@ -55,17 +60,18 @@ struct Head {
     check: LedgerIdCheck,
 }
 
-/// Bytes of an operation before its body.
+/// The size of the header that precedes each operation's body.
 pub(crate) const OPERATION_HEAD_LEN: usize = size_of::<Head>();
 
-/// The bytes of an operation with a body and attachments of these lengths. One of length 0 is left out.
+/// The encoded size of an operation, given the lengths of its body and attachment values. Empty attachments
+/// are omitted.
 #[inline]
 pub fn operation_len(body: usize, attachments: impl IntoIterator<Item = usize>) -> usize {
     let attachments = attachments.into_iter().filter(|len| *len > 0);
     OPERATION_HEAD_LEN + body + attachments.map(|len| crate::attachment::HEAD_LEN + len).sum::<usize>()
 }
 
-/// Why bytes are no batch.
+/// Why a batch failed validation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum BatchError {
@@ -75,7 +81,7 @@ pub enum BatchError {
     /// An operation cannot be read.
     #[error("operation {number} {fault}")]
     Operation {
-        /// Its place in the batch, from 1.
+        /// The operation's 1-based index in the batch.
         number: usize,
         /// What is wrong.
         fault: &'static str,
@@ -85,13 +91,14 @@ pub enum BatchError {
 /// One operation, read in place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation<'a> {
-    /// What it does.
+    /// The operation's kind and body.
     pub action: Action<'a>,
-    /// It succeeds or fails together with the next one.
+    /// Whether this operation succeeds or fails atomically with the next one.
     pub is_linked: bool,
-    /// It shares no [compact event](crate::event::compact) with the operation before it, so separate requests have separate positions.
+    /// Whether this operation starts a new client request. If so, it never shares a [compact
+    /// event](crate::event::compact) with its predecessor, so separate requests get separate event numbers.
     pub begins_request: bool,
-    /// What the gateway's index says of its id.
+    /// The result of looking up the idempotency key in the gateway's index.
     pub check: LedgerIdCheck,
     /// Legs, metadata and other details.
     pub attachments: Attachments<'a>,
@@ -110,29 +117,31 @@ impl<'a> Operation<'a> {
         }
     }
 
-    /// The id of the request.
+    /// The request's id, which is its idempotency key.
     #[inline]
     #[must_use]
     pub const fn id(&self) -> ClOrdId {
         self.action.id()
     }
 
-    /// The participant in whose name a repair books it; `None` for the sender's own operation.
+    /// The participant on whose behalf a cross-cluster repair rebooks this operation; `None` for the sender's
+    /// own operation.
     #[inline]
     #[must_use]
     pub fn booked_for(&self) -> Option<ParticipantId> {
         self.attachments.value::<Rebook>().map(|rebook| rebook.participant)
     }
 
-    /// The API key for which it is sent; `None` for the sender's own operation.
+    /// The API key on whose behalf the operation is sent; `None` for the sender's own operation.
     #[inline]
     #[must_use]
     pub fn acts_for(&self) -> Option<ActsFor> {
         self.attachments.value()
     }
 
-    /// The attached strings of its id, of the name of the account that it opens or that is in another cluster, and of the id that it
-    /// reverses. Other keys refer to what has its string already.
+    /// The attached full strings for the operation's id and, where applicable, the new account's name, the
+    /// remote account's name or the reversed id. Any other hashed key refers to something whose string is
+    /// already known.
     pub fn strings(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         let (id, attached) = (self.id(), self.attachments);
         let other = match self.action {
@@ -152,7 +161,7 @@ impl<'a> Operation<'a> {
         <[Leg]>::ref_from_bytes(bytes).unwrap_or_default()
     }
 
-    /// Appends its encoding.
+    /// Encodes the operation and appends it to `to`.
     ///
     /// # Panics
     /// If the attachments have more than 65,535 bytes.
@@ -172,15 +181,15 @@ impl<'a> Operation<'a> {
         to.extend_from_slice(attachments);
     }
 
-    /// The same for an operation of a request that keeps its order. Only clients write this flag: a gateway turns it into [`InOrder`].
-    /// Rules 7.
+    /// Like [`Operation::write`], but flags the operation as one that must not overtake its predecessor. Only
+    /// clients set this flag; the gateway converts it to an [`InOrder`] attachment. Since rules version 7.
     pub fn write_in_order(&self, to: &mut Vec<u8>) {
         let flags = to.len() + std::mem::offset_of!(Head, flags);
         self.write(to);
         to[flags] |= IN_ORDER;
     }
 
-    /// Whether the attached text is the one behind its reference.
+    /// Whether `text` is a valid reference string that hashes to the operation's `reference` field.
     fn is_reference(&self, text: &[u8]) -> bool {
         let reference = match self.action {
             Action::Transfer(body) => body.reference,
@@ -203,7 +212,7 @@ impl<'a> Operation<'a> {
             return Err("has an unknown flag");
         }
         let action = if head.kind == ActionKind::Transfer as u8 {
-            // Most operations are transfers, and need no call.
+            // Fast path: most operations are transfers, so decode those inline.
             Transfer::try_ref_from_bytes(body).ok().map(Action::Transfer)
         } else {
             Action::read(head.kind, body).ok().filter(|action| action.bytes().len() == body.len())
@@ -218,7 +227,8 @@ impl<'a> Operation<'a> {
         Ok((operation, rest))
     }
 
-    /// An attachment that the engine would ignore is refused: the sender relies on it.
+    /// Validates the attachments. One that the engine would ignore is an error, because the sender expects it
+    /// to take effect.
     fn check_attachments(&self) -> Result<(), &'static str> {
         use ActionKind as Of;
         use AttachmentKind as Kind;
@@ -254,10 +264,10 @@ impl<'a> Operation<'a> {
 pub struct Operations<'a>(&'a [u8]);
 
 impl<'a> Operations<'a> {
-    /// Checks the layout of each operation, and the limits.
+    /// Validates each operation's layout and the batch's size limits.
     ///
     /// # Errors
-    /// The first fault.
+    /// Returns the first problem found.
     pub fn read(bytes: &'a [u8]) -> Result<Self, BatchError> {
         if !(1..=MAX_OPERATIONS_LEN).contains(&bytes.len()) {
             return Err(BatchError::Size);
@@ -277,21 +287,22 @@ impl<'a> Operations<'a> {
         Err(BatchError::Size)
     }
 
-    /// Those that are attached to a `LedgerBatch`.
+    /// Reads and validates the operations attached to a `LedgerBatch`.
     ///
     /// # Errors
-    /// As [`Operations::read`].
+    /// See [`Operations::read`].
     pub fn of(attachments: Attachments<'a>) -> Result<Self, BatchError> {
         Self::read(attachments.get(AttachmentKind::Operations).unwrap_or_default())
     }
 
-    /// Their encoding.
+    /// The encoded operations.
     #[must_use]
     pub const fn bytes(self) -> &'a [u8] {
         self.0
     }
 
-    /// Which of them were [written in order](Operation::write_in_order), if any was.
+    /// Returns a bit set of the operations [flagged as ordered](Operation::write_in_order), or `None` if
+    /// there are none.
     #[must_use]
     pub fn in_order(self) -> Option<InOrder> {
         let (mut rest, mut places, mut bit) = (self.0, 0, 1_u128);
@@ -303,7 +314,7 @@ impl<'a> Operations<'a> {
         (places != 0).then_some(InOrder { places })
     }
 
-    /// Why engines under these rules cannot execute them, if so.
+    /// Returns an error message if the batch uses a feature that `rules` does not support.
     #[must_use]
     pub fn too_new_for(self, rules: Rules) -> Option<&'static str> {
         let has_text =
@@ -313,7 +324,7 @@ impl<'a> Operations<'a> {
         )
     }
 
-    /// Each in turn.
+    /// Iterates over the operations in order.
     #[inline]
     pub fn iter(self) -> impl Iterator<Item = Operation<'a>> + Clone {
         let mut rest = self.0;
@@ -325,7 +336,8 @@ impl<'a> Operations<'a> {
     }
 }
 
-/// Replaces the [check](Operation::check) of each attached operation, up to one that cannot be read.
+/// Overwrites each attached operation's [duplicate check](Operation::check) with the result of `check`. Stops
+/// at the first malformed operation.
 pub fn set_checks(attached: &mut AttachmentBuffer, mut check: impl FnMut(&Operation<'_>) -> LedgerIdCheck) {
     let mut rest = attached.get_mut(AttachmentKind::Operations).unwrap_or_default();
     while let Ok((operation, after)) = Operation::read(rest) {
@@ -346,10 +358,10 @@ impl BatchWriter {
         operation.write(&mut self.0);
     }
 
-    /// What was written.
+    /// Validates and returns the operations written so far.
     ///
     /// # Errors
-    /// As [`Operations::read`].
+    /// See [`Operations::read`].
     pub fn operations(&self) -> Result<Operations<'_>, BatchError> {
         Operations::read(&self.0)
     }

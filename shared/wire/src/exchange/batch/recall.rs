@@ -1,46 +1,48 @@
-//! What a gateway tells the engine of ids that it may have forgotten. Rules 7.
+//! The records with which a gateway restores idempotency keys that the engine may have evicted, so that a
+//! late retry still gets the original outcome. Since rules version 7.
 
 use crate::{AttachmentKind, Attachments, ClOrdId, Money, ParticipantId, Seq};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// How the first request with an id was answered.
+/// The outcome of the request that first used an idempotency key.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
 #[repr(C, packed)]
 pub struct FirstAnswer {
-    /// By which the engine recognises the request.
+    /// The request hash that the engine uses to recognise retries.
     pub fingerprint: u64,
-    /// What was moved or withheld. 0 for legs, whose request says it.
+    /// The amount transferred or reserved. 0 for a multi-leg transfer, whose amount follows from the request
+    /// itself.
     pub amount: Money,
-    /// Its [`ActionKind`](super::ActionKind).
+    /// The request's [`ActionKind`](super::ActionKind).
     pub kind: u8,
     /// The [`RejectReason`](crate::event::RejectReason); 0 if it was executed.
     pub reason: u8,
-    /// The leg that was refused.
+    /// The leg that was rejected.
     pub leg: u8,
     /// The [`RefusalDetail`](super::RefusalDetail), or 0.
     pub detail: u8,
 }
 
-/// A used id. Those of a whole batch fit into one command.
+/// A consumed idempotency key and its outcome. The records for a full batch fit in one `RecallIds` command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct RecalledId {
-    /// Whose it is.
+    /// The participant that owns the key.
     pub participant: ParticipantId,
     /// The id.
     pub id: ClOrdId,
-    /// The command that has used it.
+    /// The sequence number of the command that first used the key.
     pub first: Seq,
-    /// Its answer.
+    /// The original request's outcome.
     pub answer: FirstAnswer,
 }
 
 const _: () = assert!(super::MAX_OPERATIONS * size_of::<RecalledId>() <= super::MAX_OPERATIONS_LEN);
 
 impl RecalledId {
-    /// Those that are attached to a `RecallIds`; none if they cannot be read.
+    /// The records attached to a `RecallIds`; empty if the attachment is missing or malformed.
     #[must_use]
     pub fn all_of(attachments: Attachments<'_>) -> &[Self] {
         let bytes = attachments.get(AttachmentKind::RecalledIds).unwrap_or_default();

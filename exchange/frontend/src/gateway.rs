@@ -1,4 +1,5 @@
-//! The sessions and their threads, as a gateway drives them.
+//! Implements [`Frontend`] for the exchange, so that a gateway node can drive it. This module joins the
+//! client sessions, which do no I/O, with the threads that check passwords and index used ids.
 
 use crate::exchange::beginning::{self, RestoredState};
 use crate::io::used_ids::{self, IdIndexWriter};
@@ -16,7 +17,7 @@ use wire::{CommandKind, Event, FrameError, Nanos, NodeId};
 pub struct ExchangeFrontend {
     config: SessionsConfig,
     sessions: ClientSessions,
-    /// `None`: a Logon needs no password.
+    /// Checks passwords against the credentials file. `None` if no such file is configured.
     verifier: Option<Box<dyn PasswordVerifier + Send>>,
     id_index: Option<IdIndexWriter>,
     /// Wakes the gateway's thread when a password was checked.
@@ -24,7 +25,7 @@ pub struct ExchangeFrontend {
 }
 
 impl ExchangeFrontend {
-    /// One without threads, which knows nothing of the exchange yet.
+    /// Creates a frontend without helper threads or any knowledge of the exchange's state.
     #[must_use]
     pub fn new(config: &SessionsConfig) -> Self {
         Self {
@@ -36,10 +37,10 @@ impl ExchangeFrontend {
         }
     }
 
-    /// The frontend of a gateway's process.
+    /// Creates the frontend for a gateway process and starts its helper threads.
     ///
     /// # Errors
-    /// One of its files or threads cannot be opened.
+    /// A file cannot be opened, or a thread cannot be started.
     pub fn open(started: &Started, commit_gate: bool) -> anyhow::Result<Self> {
         let Started { description: configuration, node, .. } = started;
         let fix = &configuration.fix;
@@ -77,8 +78,8 @@ impl ExchangeFrontend {
         self
     }
 
-    /// Sends with each request what this index knows of its client order ids. Without, engines decide by the ids that
-    /// they remember.
+    /// Looks up each request's client order ids in `index` and sends the result with the command. Without an
+    /// index, engines rely only on the ids that they still hold in memory.
     #[must_use]
     pub fn with_used_ids(mut self, index: Box<dyn UsedIdIndex>) -> Self {
         self.sessions.set_used_ids(index);

@@ -1,26 +1,31 @@
-//! The exchange's part of a gateway: requests become commands, and events become reports, in FIX or in the binary protocol.
+//! The exchange-specific half of a gateway. It turns client requests into commands, and committed events into
+//! reports, over FIX or the binary protocol.
 //!
-//! | folder | job |
+//! The state needed to resume a session lives in the replicated log, so a client can reconnect to any
+//! gateway.
+//!
+//! | module | responsibility |
 //! |---|---|
-//! | `gateway` | all of this as a [`frontend::Frontend`] |
-//! | `logon` | connections that have not logged on: authentication, the throttle for wrong passwords, duplicate logons |
-//! | `session` | the clients' sessions: their requests, and the delivery of their reports |
-//! | `fix`, `binary` | the two codecs: each reads requests from its messages, and writes events as its messages |
-//! | `exchange` | instruments, accounts and used ids, as the events tell them |
-//! | `io` | the threads for passwords and used ids. The rest does no I/O |
+//! | `gateway` | exposes this crate as a [`frontend::Frontend`] |
+//! | `logon` | connections before logon: authentication, password throttling, duplicate logons |
+//! | `session` | client sessions: request handling and report delivery |
+//! | `fix`, `binary` | the two codecs: each decodes requests and encodes events as reports |
+//! | `exchange` | instruments, accounts and used ids, as derived from events |
+//! | `io` | the password thread and the used-id thread. The rest does no I/O |
 //!
 //! # Invariants
 //!
-//! - Every event of a session is reported once and in order, also when its client changes gateways
+//! - Every event of a session is reported once and in order, even if the client changes gateways
 //!   (`session::delivery`).
-//! - Messages to a client are numbered at most [`wire::command::MOST_UNMARKED`] beyond the last committed
-//!   delivery mark. A gateway that takes over the session of a dead one skips as many (`session::delivery`).
-//! - A refusal tells the client what to do.
-//! - A connection has no session before its client is identified, and learns nothing if it fails to be
-//!   (`logon::pending`).
-//! - Addresses that guess passwords are slowed down, and cannot lock out other clients (`logon::throttle`).
-//! - A password is overwritten where it is read (`logon::identity`), and checked on a thread of its own
-//!   (`io::passwords`).
+//! - A gateway sends a client at most [`wire::command::MOST_UNMARKED`] messages that report no event after
+//!   the last committed delivery watermark. A gateway that takes over from a failed one skips that many
+//!   sequence numbers, so none is reused (`session::delivery`).
+//! - Every rejection tells the client what to do next.
+//! - A connection is bound to a session only after its client is identified. A client that fails
+//!   identification is told nothing (`logon::pending`).
+//! - Addresses that guess passwords are throttled, and cannot lock out other clients (`logon::throttle`).
+//! - A password is overwritten in the receive buffer as soon as it is parsed (`logon::identity`), and is
+//!   checked on a separate thread (`io::passwords`).
 
 #![forbid(unsafe_code)]
 

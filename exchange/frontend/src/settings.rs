@@ -1,4 +1,4 @@
-//! What the sessions take from the cluster's configuration.
+//! Derives the session settings from the cluster's configuration.
 
 use crate::{ClientConfig, PendingLogonLimits, SessionsConfig};
 use node::{Configuration, NodeEntry};
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use wire::Nanos;
 
 impl SessionsConfig {
-    /// The sessions of this cluster, at one of its gateways.
+    /// Builds the session settings for the gateway `node`.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry) -> Self {
         let fix = &configuration.fix;

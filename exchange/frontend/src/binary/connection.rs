@@ -1,5 +1,7 @@
-//! The gateway's end of a binary connection: logon, heartbeats and logout. Nothing of it outlives the connection, since a client that
-//! comes back names its last report, and the log has the rest.
+//! The session layer of a binary connection: logon, heartbeats and logout.
+//!
+//! Unlike FIX, it needs no state that outlives the connection. A reconnecting client states its last report
+//! number, and the gateway replays the rest from the log.
 
 use fix::DisconnectReason;
 use sbe::ledger::{LedgerResult, LedgerResults};
@@ -8,9 +10,9 @@ use sbe::{ClientMessage, Connection, FramingError, Header, Message, SCHEMA_VERSI
 use std::fmt;
 use wire::{Nanos, ReportSeq};
 
-/// Bytes that may wait unread while the logon or a request is being decided.
+/// The maximum bytes of input to buffer while a logon or a request is pending.
 const MAX_UNREAD_BYTES: usize = 16 << 20;
-/// Time for the client's answer to a Logout.
+/// How long to wait for the client's reply to a Logout.
 const LOGOUT_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +25,7 @@ enum State {
     Closing(DisconnectReason),
 }
 
-/// What the session has to handle.
+/// An inbound message that the connection passes up to the session.
 #[allow(clippy::large_enum_variant, reason = "the large variant is the usual one")]
 pub(crate) enum Input {
     Logon(Logon),
@@ -40,9 +42,9 @@ pub(crate) struct BinaryConnection {
     probed_at: Option<Nanos>,
     /// The templateId of the last message.
     current: u16,
-    /// The last report that the client has, by its Logon.
+    /// The last report that the client has received, according to its Logon.
     last_report: u64,
-    /// What the client gets once it has all reports up to its logon.
+    /// The `Synchronized` message to send once all reports up to the logon have been delivered.
     synchronized: Option<Synchronized>,
     /// Results of one batch that are not written yet.
     results: LedgerResults,
@@ -123,7 +125,8 @@ impl BinaryConnection {
     }
 
     fn handle_logon(&mut self, now: Nanos, Header { version, .. }: Header, logon: Logon) -> Option<Input> {
-        // Its later fields would be ignored, and the client relies on them.
+        // Require the same schema version. Otherwise newer fields that the client relies on would be silently
+        // ignored.
         if version != SCHEMA_VERSION {
             let text = format_args!(
                 "this gateway has version {SCHEMA_VERSION} of the schema, not {version}: use its schema"
@@ -144,8 +147,9 @@ impl BinaryConnection {
         Input::LoggedOut
     }
 
-    /// The exchange has sequenced the logon as report `opened`; gateways have delivered up to `delivered`. Returns the report after which
-    /// the delivery continues; `None` if no logon waits.
+    /// Accepts the pending Logon, which the exchange has confirmed with report number `opened`. `delivered`
+    /// is the last report that any gateway has sent. Returns the report after which delivery resumes, or
+    /// `None` if no Logon is pending.
     pub(crate) fn accept_logon(
         &mut self,
         now: Nanos,
@@ -155,10 +159,11 @@ impl BinaryConnection {
         if self.state != State::LogonPending {
             return None;
         }
-        // A client that has more reports than the log knows a history that was lost.
+        // Ignore a report number that is ahead of the log. It comes from a history that has since been lost.
         let named = u32::try_from(self.last_report).ok().map(ReportSeq).filter(|named| *named < opened);
         let after = named.filter(|named| named.0 > 0).unwrap_or(delivered);
-        // A client that names no report may have lost any that was sent. A session's first logon has two events.
+        // A client that gives no report number may have lost any report already sent. Its replay is then
+        // complete only if nothing was delivered, or on the session's first logon, which produces two events.
         let complete = named.is_some_and(|named| named.0 > 0 || delivered.0 == 0 || opened.0 <= 2);
         self.state = State::Active;
         self.synchronized = Some(Synchronized { last_report: opened.0.into(), complete });
@@ -172,7 +177,7 @@ impl BinaryConnection {
         }
     }
 
-    /// The reports up to this one are sent.
+    /// Sends `Synchronized` once `delivered`, the last report sent, has reached the logon.
     #[inline]
     pub(crate) fn handle_delivered(&mut self, now: Nanos, delivered: ReportSeq) {
         if let Some(synchronized) =
@@ -182,7 +187,7 @@ impl BinaryConnection {
         }
     }
 
-    /// Some missed reports are in no log any more.
+    /// Marks the replay as incomplete, because no log retains some of the missed reports.
     pub(crate) fn handle_lost_reports(&mut self) {
         self.synchronized.iter_mut().for_each(|message| message.complete = false);
     }
@@ -201,7 +206,7 @@ impl BinaryConnection {
         self.state = State::Closing(why);
     }
 
-    /// Refuses the last message that was read.
+    /// Rejects the most recently read message.
     pub(crate) fn reject(&mut self, now: Nanos, code: RejectCode, text: impl fmt::Display) {
         let (message_number, rejected_template) = (self.received(), self.current);
         self.send(now, &Reject { message_number, rejected_template, code, text: text.to_string().into() });
@@ -213,7 +218,8 @@ impl BinaryConnection {
         self.connection.send(now, message);
     }
 
-    /// Sends a result of the batch with this token, in one message with those before it.
+    /// Queues one result of the batch identified by `token`. Consecutive results of a batch are sent in one
+    /// message.
     #[inline]
     pub(crate) fn send_result(
         &mut self,
@@ -221,7 +227,8 @@ impl BinaryConnection {
         (report, token, time): (ReportSeq, u64, Nanos),
         result: LedgerResult,
     ) {
-        // A client may use a token again, for a batch that comes right after the first.
+        // Also start a new message at a batch's first result, because consecutive batches may use the same
+        // token.
         if self.results.token != token || result.number == 1 && result.leg <= 1 {
             self.write_results(now);
         }
@@ -247,7 +254,7 @@ impl BinaryConnection {
         }
     }
 
-    /// Asks the client for a sign of life.
+    /// Requests a heartbeat to check that the client is still alive.
     pub(crate) fn probe(&mut self, now: Nanos) {
         if self.state == State::Active && self.probed_at.is_none() {
             self.probed_at = Some(now);
@@ -255,7 +262,8 @@ impl BinaryConnection {
         }
     }
 
-    /// A fifth of the interval is allowed for the way, as in FIX.
+    /// When the client counts as silent: after one heartbeat interval plus 20% for transmission time, as in
+    /// FIX.
     fn silence_deadline(&self) -> Nanos {
         let since = self.probed_at.unwrap_or(self.connection.received_at());
         since.saturating_add(Nanos(self.heartbeat_interval.0 / 5 * 6))

@@ -1,4 +1,5 @@
-//! The parties of an order, and the mark of a short sale. The log has them as fields of FIX 4.4, so reports in both protocols show them.
+//! Converts an order's parties and short-sale flag. The log stores them as FIX 4.4 fields, so that reports in
+//! both protocols can show them.
 
 use super::requests::Invalid;
 use crate::fix::requests::MAX_REPEATED_BYTES;
@@ -53,7 +54,7 @@ pub(super) fn attach(
     Ok(())
 }
 
-/// The details that go before this report, if its order has any.
+/// Builds the `OrderDetails` message that precedes a report, if the order has parties or a short-sale flag.
 pub(super) fn of_report(report: u64, attached: Attachments<'_>) -> Option<OrderDetails> {
     let short_sale = attached
         .value()

@@ -1,4 +1,4 @@
-//! Between messages of the binary protocol and the exchange's commands and events.
+//! The binary protocol's codec: translates client messages into commands, and events into reports.
 
 pub(crate) mod connection;
 mod details;

@@ -1,4 +1,6 @@
-//! Reads messages of the binary protocol as requests. The engine checks their terms; what a command cannot hold is refused here.
+//! Converts binary-protocol messages into the same requests that the FIX codec produces. Business validation
+//! is left to the engine. This module rejects what a command cannot represent, and fields that would
+//! otherwise be silently ignored.
 
 use super::details;
 use crate::exchange::reference_data::DefaultAccounts;
@@ -34,7 +36,7 @@ use wire::{
 };
 use zerocopy::IntoBytes;
 
-/// Binary messages have no number in the log: it keeps those of FIX.
+/// The `client_seq` of every binary request. The log tracks only FIX sequence numbers.
 pub(crate) const CLIENT_SEQ: u32 = 0;
 
 /// Why a message does not become a command.
@@ -52,13 +54,13 @@ impl<T: Into<String>> From<T> for Invalid {
 /// Reads the requests of one session.
 pub(crate) struct RequestReader<'a> {
     pub(crate) session: SessionId,
-    /// For orders that name none.
+    /// The self-trade prevention mode for orders that do not specify one.
     pub(crate) self_trade: SelfTrade,
     /// Whether batches ask for compact events.
     pub(crate) compact_events: bool,
     pub(crate) rules: Rules,
     pub(crate) accounts: &'a DefaultAccounts,
-    /// Gets what travels beside the command.
+    /// Receives the command's attachments.
     pub(crate) attached: &'a mut AttachmentBuffer,
 }
 
@@ -243,7 +245,8 @@ impl RequestReader<'_> {
         }))
     }
 
-    /// The engine ignores a value that the order's type does not use. The order would do something else than its client expects.
+    /// Converts an order's terms, rejecting values that its type does not use. The engine would ignore them,
+    /// and the order would not behave as the client expects.
     fn terms(&self, terms: OrderTerms) -> Result<Terms, Invalid> {
         let has_limit = matches!(terms.order_type, OrderType::Limit | OrderType::StopLimit);
         let has_stop = matches!(terms.order_type, OrderType::Stop | OrderType::StopLimit);
@@ -267,7 +270,7 @@ impl RequestReader<'_> {
         self.id("originalId", if text.is_empty() { b"NONE" } else { text })
     }
 
-    /// The key of an id. Its string is attached if the key does not hold it.
+    /// Converts an id to its fixed-size key. If the key is a hash, also attaches the full string.
     #[inline]
     fn id(&mut self, field: &str, text: &[u8]) -> Result<ClOrdId, Invalid> {
         let key = id(field, text)?;
@@ -379,7 +382,7 @@ impl RequestReader<'_> {
     }
 }
 
-/// The key or session for which a request about orders is sent; 0 for none.
+/// The API key or session on whose behalf an order request is sent, or 0 if there is none.
 #[inline]
 pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
     match message {
@@ -400,7 +403,8 @@ fn id(field: &str, text: &[u8]) -> Result<ClOrdId, Invalid> {
     ClOrdId::key_of(text).map_err(|error| format!("{field} {error}").into())
 }
 
-/// The ids of a mass quote must fit their keys: it has too many for their strings.
+/// Encodes an id that must fit into its fixed-size key. A mass quote has too many ids to attach their full
+/// strings.
 fn short_id(field: &str, text: &[u8]) -> Result<ClOrdId, Invalid> {
     ClOrdId::encode(text).map_err(|error| format!("{field} {error}").into())
 }
@@ -419,7 +423,7 @@ fn subject(scope: MassScope, subject: u32) -> Result<(InstrumentId, AccountId), 
     }
 }
 
-/// The operations as the log has them.
+/// Encodes ledger operations in the log's format.
 fn encode_operations(operations: &[Operation]) -> Result<Vec<u8>, Invalid> {
     let (mut bytes, mut details) =
         (Vec::with_capacity(batch::MAX_OPERATIONS_LEN), AttachmentBuffer::default());
@@ -432,7 +436,7 @@ fn encode_operations(operations: &[Operation]) -> Result<Vec<u8>, Invalid> {
     Ok(bytes)
 }
 
-/// A field that is given although the operation's kind does not use it.
+/// Returns the name of a field that is set although this kind of operation does not use it.
 fn unused_field(operation: &Operation) -> Option<&'static str> {
     use OperationKind::{Hold, Legs, Open, Post, Send, Transfer, Void};
     let kind = operation.kind;
@@ -542,7 +546,7 @@ fn attach_details(operation: &Operation, details: &mut AttachmentBuffer) -> Resu
     Ok(())
 }
 
-/// Checks a Logon, and returns what becomes of the session's orders when its client is gone.
+/// Validates a Logon and returns the cancel-on-disconnect policy to apply.
 pub(crate) fn read_logon(
     logon: &Logon,
     (least, most): (u64, u64),
@@ -552,7 +556,8 @@ pub(crate) fn read_logon(
         return Err(format!("heartbeatSeconds must be {least} to {most}"));
     }
     match (logon.cancel_when, logon.cancel_after_ms) {
-        // Generated encoders leave a field at 0, which is Never.
+        // Treat `Never` as unspecified, because it is encoded as 0 and generated encoders leave unset fields
+        // at 0.
         (None, 0) | (Some(CancelWhen::Never), _) => Ok(configured),
         (Some(when), after_ms @ ..=CancelOnDisconnect::MOST_AFTER_MS) => {
             Ok(CancelOnDisconnect { when, reserved: 0, after_ms })

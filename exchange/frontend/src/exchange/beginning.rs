@@ -1,4 +1,4 @@
-//! The state with which a gateway begins behind a snapshot.
+//! Restores a gateway's view of the exchange from a snapshot.
 
 use crate::exchange::reference_data::{DefaultAccounts, Instruments};
 use crate::session::CommandId;
@@ -92,10 +92,10 @@ pub(crate) fn apply_definition(
     }
 }
 
-/// Checks whether a gateway can begin with a snapshot.
+/// Checks that a gateway can start from this snapshot.
 ///
 /// # Errors
-/// The reason.
+/// Describes why the snapshot is invalid.
 pub(crate) fn check_snapshot(snapshot: &SnapshotMetadata) -> Result<(), String> {
     RestoredState::of(snapshot, NodeId(0)).map(|_| ()).map_err(|error| format!("{error:#}"))
 }

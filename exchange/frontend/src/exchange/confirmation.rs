@@ -1,24 +1,29 @@
-//! Decides which delivered events the index of used ids may take: those of the hot engine, and those of its successor once another engine
-//! has had the same digest. Clients get whichever comes first, but what the index has taken stays for good. No I/O.
+//! Decides which delivered events may be added to the used-id index.
+//!
+//! Clients get each event from whichever engine publishes it first. Index entries are permanent, however, so
+//! the index is stricter. It accepts the hot engine's events immediately, but the successor's only after
+//! another engine has computed the same digest. This module does no I/O.
 
 use cluster::{HotEngine, Message, Role};
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId, Seq, Term};
 
-/// Events that wait so long are given up. Engines compare their digests with each heartbeat.
+/// Waiting events are dropped after this long without a confirmation. Engines compare digests with every
+/// heartbeat.
 const PATIENCE: Nanos = Nanos::SECOND;
 
-/// One process of an engine.
+/// The confirmation state of one engine process.
 #[derive(Clone, Copy, Debug, Default)]
 struct Engine {
     token: Option<u64>,
-    /// The last term in which it was hot. Its events of that term may arrive after the next engine has taken over.
+    /// The last term in which this engine was hot. Its events from that term may still arrive after a
+    /// failover.
     hot_in: Option<Term>,
-    /// Its events count up to this cause.
+    /// The engine's events are confirmed up to the command with this sequence number.
     confirmed: Seq,
-    /// The cause of the last event that was delivered while it was not hot.
+    /// The originating command of the last event delivered from this engine while it was not hot.
     delivered: Seq,
-    /// Since when events of it wait, without any being confirmed.
+    /// Since when this engine's events have been waiting with no progress in confirmation.
     waits_since: Option<Nanos>,
 }
 
@@ -50,7 +55,8 @@ impl Confirmations {
         engine.has_waiting() && !had_waiting
     }
 
-    /// Handles a message of the control group. Returns true if the events that wait will never be confirmed, and must be dropped.
+    /// Handles a cluster control message. Returns true if the waiting events will never be confirmed and must
+    /// be dropped.
     #[must_use]
     pub(crate) fn handle_message(&mut self, now: Nanos, from: NodeId, message: &Message) -> bool {
         let mut is_lost = match *message {
@@ -83,7 +89,9 @@ impl Confirmations {
         is_lost
     }
 
-    /// Returns whether events of a former process of this engine wait. An engine that was found wrong begins again as another process.
+    /// Detects an engine restart by its changed `token`. Returns true if the previous process left
+    /// unconfirmed events. Those cannot be trusted, because an engine restarts when it is found to have
+    /// diverged.
     fn handle_process(&mut self, engine: NodeId, token: u64) -> bool {
         let engine = self.engines.entry(engine).or_default();
         let is_other = engine.token.replace(token).is_some_and(|known| known != token);
@@ -102,7 +110,7 @@ impl Confirmations {
         }
     }
 
-    /// The delivered events count up to this cause.
+    /// The sequence number of the last command whose delivered events may be indexed.
     pub(crate) fn limit(&self) -> Seq {
         let waiting = self.engines.values().filter(|engine| engine.has_waiting());
         waiting.map(|engine| engine.confirmed).min().unwrap_or(Seq(u64::MAX))
@@ -132,7 +140,8 @@ mod tests {
         Message::Confirmed { token, upto: Position { seq: Seq(seq), ..Position::GENESIS } }
     }
 
-    /// The first engine is hot. The second one is confirmed up to frame 10, and its event of frame 12 was delivered.
+    /// The first engine is hot. The second one is confirmed up to frame 10, and its event of frame 12 was
+    /// delivered.
     fn waiting() -> Confirmations {
         let mut known = Confirmations::default();
         assert!(!known.handle_message(Nanos(0), FIRST, &hot(1, FIRST)));

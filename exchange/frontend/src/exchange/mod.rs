@@ -1,4 +1,4 @@
-//! What a gateway knows of the exchange.
+//! The gateway's view of the exchange's state, derived from snapshots and events.
 
 pub(crate) mod beginning;
 pub(crate) mod confirmation;

@@ -16,7 +16,6 @@ use wire::{
     SessionId, Symbol,
 };
 
-/// A currency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Currency {
     pub(crate) code: CurrencyCode,
@@ -24,14 +23,15 @@ pub(crate) struct Currency {
     pub(crate) decimals: u8,
 }
 
-/// The digits behind the point of an instrument's prices and quantities.
+/// The number of decimal places in an instrument's prices and quantities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Decimals {
     pub(crate) price: u8,
     pub(crate) qty: u8,
 }
 
-/// An instrument, as far as messages need it. The engine checks its terms.
+/// The instrument data needed to encode and decode messages. Validating orders against the terms is left to
+/// the engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Instrument {
     pub(crate) id: InstrumentId,
@@ -41,7 +41,7 @@ pub(crate) struct Instrument {
     pub(crate) currency: Option<Currency>,
     pub(crate) currency_id: CurrencyId,
     pub(crate) market: MarketTerms,
-    /// Without the reference price, which changes with every trade.
+    /// The price bands, with the reference price zeroed because it changes with every trade.
     pub(crate) bands: Bands,
     pub(crate) controls: PriceControls,
     pub(crate) phase: Phase,
@@ -49,12 +49,14 @@ pub(crate) struct Instrument {
 }
 
 impl Instrument {
-    /// The code of its currency, if an order or quote names another one.
+    /// Returns the instrument's settlement currency if it differs from `named`, the currency given in an
+    /// order or quote.
     pub(crate) fn paid_otherwise(&self, named: &[u8]) -> Option<CurrencyCode> {
         self.currency.map(|currency| currency.code).filter(|code| code.as_bytes() != named)
     }
 
-    /// The decimals of an order's amount: those of the currency, or of a price times a quantity where there is none.
+    /// The decimal places of an order's cash amount: those of the settlement currency or, without one, those
+    /// of price times quantity.
     pub(crate) fn amount_decimals(&self) -> u8 {
         self.currency.map_or(self.decimals.price + self.decimals.qty, |currency| currency.decimals)
     }
@@ -110,7 +112,7 @@ impl Instruments {
         self.currencies().find(|(_, currency)| currency.code.as_bytes() == code)
     }
 
-    /// Takes what an event says of an instrument's terms.
+    /// Updates an instrument's bands, and any market terms or price controls attached to the event.
     pub(crate) fn change_terms(&mut self, id: InstrumentId, bands: Bands, attached: Attachments<'_>) {
         if let Some(instrument) = self.by_id.get_mut(&id) {
             instrument.bands = Bands { reference: Price(0), ..bands };
@@ -133,7 +135,7 @@ impl Instruments {
         self.by_id.get(&id)
     }
 
-    /// The instruments from this number on.
+    /// Iterates over the instruments whose id is at least `first`, in id order.
     pub(crate) fn starting_at(&self, first: InstrumentId) -> impl Iterator<Item = &Instrument> {
         self.by_id.range(first..).map(|(_, instrument)| instrument)
     }
@@ -144,8 +146,8 @@ impl Instruments {
     }
 }
 
-/// The account that each session trades for where an order names none. It is looked up by number and never
-/// iterated.
+/// Maps each session to its participant and to the default account for orders that name none. The hash maps
+/// are only used for lookups, never iterated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DefaultAccounts {
     participants: HashMap<SessionId, ParticipantId, FxBuildHasher>,
@@ -189,7 +191,8 @@ impl DefaultAccounts {
         self.participants.get(&session).copied()
     }
 
-    /// The account with the lowest number of the session's participant, or else that of a created session; 0 without one.
+    /// Returns the session's default account: its participant's lowest-numbered account, or else the account
+    /// given when an operator created the session. Returns 0 if there is neither.
     pub(crate) fn get(&self, session: SessionId) -> AccountId {
         let account = self.participants.get(&session).and_then(|participant| self.accounts.get(participant));
         account.copied().or_else(|| Some(self.created.get(&session)?.1.account)).unwrap_or_default()

@@ -1,5 +1,8 @@
-//! Looks the ids of orders and of requests to the ledger up in the index of used ones, since engines remember only the
-//! latest.
+//! Checks the ids of orders and ledger requests against the gateway's on-disk index of used ids.
+//!
+//! Engines keep only recent ids in memory. To detect duplicates of older ones, the gateway looks up each id
+//! and sends the result with the command. The result is then part of the log, so all engines decide alike
+//! without reading a disk.
 
 use crate::exchange::reference_data::DefaultAccounts;
 use crate::fix::requests::{LedgerRequest, PossResendRequest, Request};
@@ -19,44 +22,45 @@ use wire::{
 };
 use zerocopy::{Immutable, IntoBytes};
 
-/// The index of the client order ids that were used on this trading day, and of the ids of all requests to the ledger. It
-/// never waits for a disk.
+/// An index of the client order ids used on this trading day, and of the ids of all ledger requests. Its
+/// methods never block on disk I/O.
 pub trait UsedIdIndex: Send {
-    /// Takes the latest ids. Returns the command up to which the next look-ups are complete; `None` while there is no
-    /// index.
+    /// Picks up newly indexed ids. Returns the log sequence number up to which lookups are now complete, or
+    /// `None` if the index is not available.
     fn refresh(&mut self) -> Option<Seq>;
 
     /// Looks up an id of a session or participant.
     fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup;
 
-    /// The same for a request to the ledger, with its first answer if the index has that.
+    /// Looks up the id of a ledger request. Also returns the original response, if the index has it.
     fn find_request(&self, participant: ParticipantId, id: ClOrdId) -> (IdLookup, Option<FirstAnswer>) {
         (self.find(IdOwner::Participant(participant), id), None)
     }
 
-    /// Starts to load the memory that a look-up of this id reads.
+    /// Prefetches the memory that a lookup of this id will read.
     fn prefetch(&self, _owner: IdOwner, _id: ClOrdId) {}
 
-    /// The same for the ids of the next requests.
+    /// Prefetches the memory that lookups of these ids will read.
     fn prefetch_many(&self, _owner: IdOwner, _ids: &[ClOrdId]) {}
 
-    /// Whether it is so far behind the events that ledger batches are to wait.
+    /// Whether the index lags so far behind the events that ledger batches should wait.
     fn is_behind(&self) -> bool {
         false
     }
 
-    /// Gets the committed events that the gateway receives, in their order.
+    /// Called for each committed event that the gateway receives, in order.
     ///
     /// # Errors
-    /// The event cannot be read.
+    /// The event cannot be decoded.
     fn handle_event(&mut self, _event: &Event<'_>) -> Result<(), FrameError> {
         Ok(())
     }
 
-    /// No further event has arrived for now.
+    /// Called at the end of a burst of events.
     fn end_events(&mut self) {}
 
-    /// Gets the messages of the control group, which tell whose events count.
+    /// Called for each cluster control message. These messages determine which engine's events may be
+    /// indexed.
     fn handle_control(&mut self, _now: Nanos, _from: NodeId, _message: &cluster::Message) {}
 }
 
@@ -74,20 +78,20 @@ impl<F: IdFile> UsedIdIndex for IdReader<F> {
     }
 }
 
-/// What the gateway knows of the ids in a request.
+/// The result of looking up a request's ids in the used-id index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RequestIds {
-    /// Nothing: the engine decides by what it remembers.
+    /// There is no result to send, so the engine relies on the ids that it has in memory.
     Unchecked,
     Checked(ChangeIdCheck),
-    /// Of a request to the ledger that is no batch.
+    /// The result for a single ledger request, as opposed to a batch.
     Ledger(LedgerIdCheck),
-    /// The index reads the answer from its disk, or is catching up.
+    /// The result is not ready, because the index is reading from disk or catching up.
     Loading,
 }
 
 impl RequestIds {
-    /// What is sent with a cancel or replace.
+    /// The lookup result to send with a cancel or replace.
     fn of_change(self) -> Option<ChangeIdCheck> {
         match self {
             Self::Checked(ids) => Some(ids),
@@ -95,7 +99,7 @@ impl RequestIds {
         }
     }
 
-    /// What is sent with a request that names no other one.
+    /// The lookup result for the request's own id, as sent with a new order or status request.
     fn own(self) -> Option<IdCheck> {
         self.of_change().map(|ids| ids.own)
     }
@@ -105,13 +109,14 @@ impl RequestIds {
         self.own().is_some_and(|own| { own.known } != OrderId(0))
     }
 
-    /// What is sent with a request to the ledger.
+    /// The lookup result to send with a ledger request.
     fn of_ledger(self) -> Option<LedgerIdCheck> {
         if let Self::Ledger(check) = self { Some(check) } else { None }
     }
 }
 
-/// The ids of a request about an order, and whose they are: its own, and the one of the order that it changes.
+/// For an order request, returns the owner of its ids, its ClOrdID and, for a cancel or replace, its
+/// OrigClOrdID.
 fn ids_of(request: &Request) -> Option<(IdOwner, ClOrdId, Option<ClOrdId>)> {
     let new = |order: &NewOrder| (IdOwner::Session(order.session), order.cl_ord_id, None);
     let cancel = |cancel: &CancelOrder| {
@@ -132,15 +137,16 @@ fn ids_of(request: &Request) -> Option<(IdOwner, ClOrdId, Option<ClOrdId>)> {
     })
 }
 
-/// The gateway's end of the index.
+/// The sessions' handle to the used-id index.
 #[derive(Default)]
 pub(crate) struct UsedIds {
     index: Option<Box<dyn UsedIdIndex>>,
-    /// The command up to which the gateway knows whose session is whose. The index may be ahead of that.
+    /// The log sequence number up to which the gateway knows each session's participant. The index may be
+    /// further ahead.
     known_owners: Seq,
-    /// The used ids of the request to the ledger that was looked up last.
+    /// The already used ids found by the latest ledger lookup, with their original responses.
     recalled: Vec<RecalledId>,
-    /// Memory for [`UsedIds::prefetch`].
+    /// A reusable buffer for [`UsedIds::prefetch`].
     coming: Vec<ClOrdId>,
 }
 
@@ -149,31 +155,31 @@ impl UsedIds {
         Self { index: Some(index), ..Self::default() }
     }
 
-    /// The gateway knows the participants of all sessions as of this command.
+    /// Records that the gateway knows each session's participant as of log sequence number `upto`.
     pub(crate) fn set_known_owners(&mut self, upto: Seq) {
         self.known_owners = upto;
     }
 
-    /// Takes the next committed event.
+    /// Passes the next committed event to the index.
     #[inline]
     pub(crate) fn handle_event(&mut self, event: &Event<'_>) -> Result<(), FrameError> {
         self.known_owners = event.cause().seq;
         self.index.as_mut().map_or(Ok(()), |index| index.handle_event(event))
     }
 
-    /// No further event has arrived for now.
+    /// Tells the index that the current burst of events has ended.
     pub(crate) fn end_events(&mut self) {
         self.index.iter_mut().for_each(|index| index.end_events());
     }
 
-    /// Takes a message of the control group.
+    /// Passes a cluster control message to the index.
     pub(crate) fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
         if let Some(index) = &mut self.index {
             index.handle_control(now, from, message);
         }
     }
 
-    /// Starts to load what the look-ups of these ids read.
+    /// Prefetches the memory that lookups of these ids will read.
     pub(crate) fn prefetch(&mut self, session: SessionId, ids: impl Iterator<Item = ClOrdId>) {
         if let Some(index) = &self.index {
             self.coming.clear();
@@ -188,7 +194,8 @@ impl UsedIds {
             && self.index.as_ref().is_some_and(|index| index.is_behind())
     }
 
-    /// Looks up the ids of a request. For a batch the results are written into its operations, which are `attached`.
+    /// Looks up the ids of a request. For a batch the results are written into its operations, which are
+    /// `attached`.
     pub(crate) fn check(
         &mut self,
         request: &Request,
@@ -196,7 +203,8 @@ impl UsedIds {
         accounts: &DefaultAccounts,
         attached: &mut AttachmentBuffer,
     ) -> RequestIds {
-        // Engines of earlier rules remember all ids of the day, and do not know the extension.
+        // Under earlier rules versions, engines keep all of the day's ids and do not understand the lookup
+        // result.
         if !rules.forgets_old_ids() {
             return RequestIds::Unchecked;
         }
@@ -232,8 +240,9 @@ impl UsedIds {
         RequestIds::Checked(ChangeIdCheck { own: IdCheck { checked, known }, original })
     }
 
-    /// Sends the first answers that the last look-up has found, before its request. Without room for both, the request is turned away
-    /// if the engine has forgotten its id.
+    /// Sends the original responses found by the latest lookup ahead of the request, so that the engine can
+    /// answer a retry whose id it has evicted. If the command window cannot take both commands, this one is
+    /// skipped, and the engine rejects such a retry as retryable.
     pub(crate) fn recall(
         &mut self,
         now: Nanos,
@@ -255,7 +264,8 @@ impl UsedIds {
 struct LedgerLookup<'a> {
     index: &'a dyn UsedIdIndex,
     checked: Seq,
-    /// Gets the used ones, if the engine takes them.
+    /// Collects the used ids and their original responses. `None` if the active rules do not support sending
+    /// them to the engine.
     recalled: Option<&'a mut Vec<RecalledId>>,
 }
 
@@ -274,7 +284,8 @@ impl LedgerLookup<'_> {
         }
     }
 
-    /// Writes into each operation what the index says of its id. One that is not known yet stays unchecked.
+    /// Writes each operation's lookup result into the batch. An operation whose result is not available stays
+    /// unchecked.
     fn check_batch(
         mut self,
         sender: Option<ParticipantId>,
@@ -303,7 +314,8 @@ impl LedgerLookup<'_> {
         let Some(participant) = owner else { return RequestIds::Unchecked };
         match (self.index.find_request(participant, id), &mut self.recalled) {
             ((IdLookup::Unused, _), _) => RequestIds::Ledger(LedgerIdCheck::unused_up_to(self.checked)),
-            // Unchecked, it is only turned away if the engine forgets the id between the two commands.
+            // The original response is sent ahead in `RecallIds`, so the request needs no lookup result. It
+            // is rejected as retryable only if the engine evicts the id between the two commands.
             ((IdLookup::Used(first), Some(answer)), Some(recalled)) => {
                 recalled.push(RecalledId { participant, id, first, answer });
                 RequestIds::Unchecked
@@ -315,9 +327,9 @@ impl LedgerLookup<'_> {
     }
 }
 
-/// A command that can carry what was looked up.
+/// A command that can carry the result of an id lookup.
 pub(crate) trait CheckedCommand: CommandBody + Copy {
-    /// What it carries.
+    /// The type of the lookup result that is appended to the command.
     type Check: IntoBytes + Immutable + Copy;
 
     fn check(ids: RequestIds) -> Option<Self::Check>;
@@ -347,7 +359,8 @@ checked_commands! {
     ResolveSent: LedgerIdCheck = RequestIds::of_ledger;
 }
 
-/// Sends a command with what is known of its ids. The caller has checked the pressure.
+/// Sends a command with its id lookup result, if any. The caller must have checked that the command window
+/// has capacity.
 pub(crate) fn send_checked<B: CheckedCommand>(
     commands: &mut CommandSender,
     now: Nanos,
@@ -361,7 +374,8 @@ pub(crate) fn send_checked<B: CheckedCommand>(
     }
 }
 
-/// The same for a command that the client may have sent before.
+/// Sends a PossResend command with its id lookup result, if any. The caller must have checked that the
+/// command window has capacity.
 pub(crate) fn send_possible_resend<B: CheckedCommand>(
     commands: &mut CommandSender,
     now: Nanos,

@@ -1,4 +1,4 @@
-//! Between FIX messages and the exchange's commands and events.
+//! The FIX application codec: translates client messages into commands, and events into reports.
 
 pub(crate) mod reports;
 pub(crate) mod requests;

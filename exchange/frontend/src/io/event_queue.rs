@@ -1,6 +1,9 @@
-//! Passes the committed events from the gateway's thread to that of the index of used ids. Reading them from a logger again would cost the
-//! logger and the gateway a tenth of their time, so the index does that only for events that the queue lacks: those before the gateway's
-//! start, those that found the queue full, and those of an engine that was never confirmed.
+//! Passes committed events from the gateway's thread to the used-id index thread, without ever blocking the
+//! gateway.
+//!
+//! Reading every event again from a logger would cost the logger and the gateway a tenth of their time. The
+//! index therefore asks a logger only for events that the queue cannot supply: those from before the gateway
+//! started, those dropped because the queue was full, and those from an engine that was never confirmed.
 
 use identifiers::{AppliedEvents, IdEvent};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,9 +13,10 @@ use wire::Seq;
 /// Events are sent together once this many have accumulated.
 const BATCH_EVENTS: usize = 256;
 
-/// A queue with room for so many events, beside those that the index is taking.
+/// Creates a queue that holds `room` events, in addition to those that the index is processing.
 ///
-/// The index exchanges the whole list for its empty one. So while it keeps up, both use the same little memory, which stays in the caches.
+/// The receiver swaps the whole buffer for its own empty one. While it keeps up, both sides reuse a small
+/// amount of memory, which stays in the CPU caches.
 pub(super) fn event_queue(room: usize) -> (EventSender, EventReceiver) {
     let shared = Arc::new(Shared {
         events: Mutex::new(Vec::with_capacity(room)),
@@ -29,18 +33,20 @@ pub(super) fn event_queue(room: usize) -> (EventSender, EventReceiver) {
     (sender, EventReceiver { events: Vec::with_capacity(room), next: 0, shared, continues: None })
 }
 
-/// The queued events, and the gateway's marks on them: which are dropped, revoked, or must wait.
+/// The queued events, and the watermarks by which the gateway flags events as dropped, revoked or
+/// unconfirmed.
 struct Shared {
     events: Mutex<Vec<IdEvent>>,
-    /// The number of the last event that found no room. No later one may come to show the gap.
+    /// The number of the last event dropped because the queue was full. It reveals the gap even if no later
+    /// event arrives.
     last_dropped: AtomicU64,
     /// Events up to this number must not be applied.
     last_revoked: AtomicU64,
-    /// Events of later causes wait.
+    /// Events whose originating command has a higher sequence number than this must wait for confirmation.
     limit: AtomicU64,
 }
 
-/// The gateway's end.
+/// The sending half of the queue, used by the gateway's thread.
 pub(super) struct EventSender {
     /// Events that are not sent yet.
     batch: Vec<IdEvent>,
@@ -56,13 +62,15 @@ impl EventSender {
     pub(super) fn add(&mut self, event: IdEvent) {
         self.last = event.position.last.0;
         self.batch.push(event);
-        // The parts of an event go together. Otherwise some could be dropped and the last one queued, and no gap would show it.
+        // Never split a multi-part event across batches. If early parts were dropped and the last one queued,
+        // the receiver could not detect the gap.
         if self.batch.len() >= BATCH_EVENTS && !event.is_continued {
             self.send();
         }
     }
 
-    /// Never waits: events for which there is no room are dropped. If the index is just taking events, these stay for the next call.
+    /// Moves the batch into the queue without blocking, dropping events that do not fit. If the receiver
+    /// holds the lock, the batch is kept for the next call.
     pub(super) fn send(&mut self) {
         if !self.batch.is_empty()
             && let Ok(mut queued) = self.shared.events.try_lock()
@@ -76,20 +84,22 @@ impl EventSender {
         }
     }
 
-    /// Events of later causes wait in the queue. Call it before such an event is added.
+    /// Makes the events of commands after `cause` wait in the queue. Must be called before such an event is
+    /// added.
     pub(super) fn set_limit(&mut self, cause: Seq) {
         self.shared.limit.store(cause.0, Ordering::Release);
     }
 
-    /// The index must take what was added from a logger instead. Call it before the limit is raised.
+    /// Invalidates all events added so far, so that the index fetches them from a logger instead. Must be
+    /// called before the limit is raised.
     pub(super) fn revoke(&mut self) {
         self.shared.last_revoked.store(self.last, Ordering::Relaxed);
     }
 }
 
-/// The index's end.
+/// The receiving half of the queue, used by the index thread.
 pub(super) struct EventReceiver {
-    /// The events that it has taken from the queue, and the place of the first one that is not handled.
+    /// The events taken from the shared queue. `next` is the index of the first unprocessed one.
     events: Vec<IdEvent>,
     next: usize,
     shared: Arc<Shared>,
@@ -98,22 +108,24 @@ pub(super) struct EventReceiver {
 }
 
 impl EventReceiver {
-    /// The number of events that have come since they were last taken.
+    /// The number of events in the shared queue.
     pub(super) fn waiting(&self) -> usize {
         self.shared.events.lock().unwrap_or_else(PoisonError::into_inner).len()
     }
 
-    /// Applies the queued events behind `applied`, and returns their number. `None`: the next event must come from a logger.
+    /// Applies the queued events that follow `applied`, and returns how many there were. Returns `None` if
+    /// the next event must be fetched from a logger.
     ///
-    /// The queue counts only behind an event that it had in common with the index. The position of its cause stands for the whole history,
-    /// and only a logger can tell which of two histories is the exchange's.
+    /// The queue is trusted only after it has contained an event that the index also has. The position of
+    /// that event's originating command identifies the whole log up to there. If the two histories differ,
+    /// only a logger can tell which is the exchange's.
     pub(super) fn take(
         &mut self,
         mut applied: AppliedEvents,
         mut apply: impl FnMut(&IdEvent),
     ) -> Option<usize> {
         let mut count = 0;
-        // First the events that have waited here, then those of the queue.
+        // Process the leftovers from the previous call first, then swap in the shared queue.
         for is_refilled in [false, true] {
             if is_refilled {
                 self.events.clear();
@@ -121,7 +133,8 @@ impl EventReceiver {
                 let mut queued = self.shared.events.lock().unwrap_or_else(PoisonError::into_inner);
                 std::mem::swap(&mut self.events, &mut queued);
             }
-            // In this order: the limit is lowered before an event is queued, and raised after a revocation.
+            // Order matters: take the events, then load the limit, then the revocation. The sender lowers the
+            // limit before queueing an event, and raises it only after revoking.
             let limit = self.shared.limit.load(Ordering::Acquire);
             let last_revoked = self.shared.last_revoked.load(Ordering::Relaxed);
             while let Some(event) = self.events.get(self.next) {
@@ -208,7 +221,7 @@ mod tests {
                 let mut part = IdEvent::default();
                 (part.position, part.is_continued) = (position(number, 1), remaining > 0);
                 sender.add(part);
-                // The index makes room while the gateway reads event 3.
+                // The index drains the queue while the gateway is partway through event 3.
                 if (number, remaining) == (3, 10) {
                     assert_eq!(receiver.take(position(1, 1), |_| applied += 1), Some(0));
                 }

@@ -1,28 +1,33 @@
-//! Tells when ledger batches must wait for the index of used ids. They bring ids faster than a busy host can index them, and engines
-//! refuse every transfer once the index is further behind than they remember. No I/O.
+//! Backpressure from the used-id index on ledger batches.
+//!
+//! Batches can produce ids faster than a busy host can index them. Once the index lags by more ids than the
+//! engines hold in memory, the engines reject every transfer. Batches are therefore made to wait before that
+//! point. This module does no I/O.
 
 use std::collections::VecDeque;
 use wire::{Nanos, Outbound};
 
-/// An index that has taken no event for this time is not waited for: its disk may have failed.
+/// Stop waiting for an index that has made no progress for this long, because its disk may have failed.
 const PATIENCE: Nanos = Nanos(10 * Nanos::SECOND.0);
 
 #[derive(Debug)]
 pub(super) struct IndexBacklog {
-    /// Ids by which the index may be behind. An event counts as one, unless it has more.
+    /// The maximum lag of the index, in ids. Every event counts as at least one id.
     limit: u64,
-    /// The events with more that are not indexed, how many more each has, and the sum of that.
+    /// The unindexed events that carry several ids, each with its number of extra ids. `further_ids` is their
+    /// sum.
     compact: VecDeque<(Outbound, u8)>,
     further_ids: u64,
     received: Outbound,
     indexed: Outbound,
-    /// When the index has last taken events, or had all.
+    /// When the index last made progress or was fully caught up.
     progress_at: Nanos,
     is_working: bool,
 }
 
 impl IndexBacklog {
-    /// Engines remember so many ids. Half of them are left for what is in flight.
+    /// `remembered_ids` is the number of ids that engines hold in memory. The index may lag by half of that,
+    /// leaving the other half for requests in flight.
     pub(super) fn new(remembered_ids: u32) -> Self {
         let limit = u64::from(remembered_ids / 2);
         Self {
@@ -36,7 +41,7 @@ impl IndexBacklog {
         }
     }
 
-    /// The gateway has received this event, with at most so many ids.
+    /// Records a received event that carries at most `ids` ids.
     #[inline]
     pub(super) fn handle_event(&mut self, event: Outbound, ids: u8) {
         self.received = event;
@@ -46,13 +51,13 @@ impl IndexBacklog {
         }
     }
 
-    /// The index has the events up to this one.
+    /// Records that the index has processed the events up to `indexed`.
     pub(super) fn handle_indexed(&mut self, now: Nanos, indexed: Outbound) {
         if indexed != self.indexed || indexed >= self.received {
             (self.indexed, self.progress_at) = (indexed, now);
         }
         self.is_working = now.since(self.progress_at) < PATIENCE;
-        // An index that stands still must not fill the memory with this list.
+        // Remove indexed events, and cap the list so that a stalled index cannot make it grow without bound.
         while let Some(&(event, further)) = self.compact.front()
             && (event <= indexed || self.compact.len() as u64 > self.limit)
         {
@@ -61,7 +66,8 @@ impl IndexBacklog {
         }
     }
 
-    /// Whether an index that has the events up to this one is to be waited for.
+    /// Whether batches should wait, because the index (now at event `indexed`) lags too far but is still
+    /// making progress.
     pub(super) fn is_too_long(&self, indexed: Outbound) -> bool {
         self.is_working && self.received.0.saturating_sub(indexed.0) + self.further_ids > self.limit
     }

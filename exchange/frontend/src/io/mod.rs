@@ -1,4 +1,4 @@
-//! The threads beside the gateway: one checks passwords, one keeps the index of used ids.
+//! The gateway's helper threads: one checks passwords, and one maintains the used-id index.
 
 mod event_queue;
 mod index_backlog;

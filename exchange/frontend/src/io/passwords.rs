@@ -8,15 +8,15 @@ use secrets::{CHECK_INTERVAL, WatchedFiles};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, SyncSender, channel, sync_channel};
 
-/// Checks that the thread accepts in advance. Others wait in the node's queue.
+/// The maximum number of checks submitted to the thread at once. Further checks wait in the node's queue.
 const MAX_SUBMITTED: usize = 4;
 
-/// A node's end of the channels to the thread.
+/// A node's handle to the thread that checks passwords.
 #[derive(Debug)]
 pub struct PasswordThread {
     checks: SyncSender<PasswordCheck>,
     verdicts: Receiver<(ConnectionId, PasswordVerdict)>,
-    /// Checks without a result.
+    /// The number of submitted checks whose result has not been collected.
     submitted: usize,
 }
 
@@ -116,7 +116,8 @@ impl WatchedCredentials {
         Ok(Self { path, sessions, credentials, changes })
     }
 
-    /// Reads the file again if it has changed or if SIGHUP came. A file that is refused changes nothing.
+    /// Reloads the file if it has changed or SIGHUP was received. If the file is invalid, the previous
+    /// credentials stay in force.
     fn refresh(&mut self) {
         if !self.changes.have_changed() {
             return;

@@ -1,6 +1,8 @@
-//! The thread that keeps the index of used client order ids, and of the ids of requests to the ledger. It follows the
-//! committed events: those that the gateway receives, and for all others the loggers' journals. Trading goes on without it:
-//! engines then decide by the ids that they remember.
+//! The thread that maintains the index of used client order ids and ledger request ids, keeping disk I/O off
+//! the gateway's thread.
+//!
+//! It consumes the committed events that the gateway receives, and fetches any missing ones from the loggers.
+//! The gateway keeps running if the index fails: engines then rely on the ids that they hold in memory.
 
 use super::event_queue::{EventReceiver, EventSender, event_queue};
 use super::index_backlog::IndexBacklog;
@@ -27,41 +29,48 @@ use wire::batch::FirstAnswer;
 use wire::event::compact::CompactTransfers;
 use wire::{ClOrdId, Event, FrameError, Nanos, NodeId, Outbound, ParticipantId, Seq};
 
-/// The subject under which a missing index makes the gateway not ready.
+/// The health-check key under which a failed index marks the gateway as not ready.
 const PROBLEM: &str = "ids";
-/// Ids that are merged between two polls for events, and while there are none.
+/// The number of ids to merge between two polls for events. The larger limit applies while no events arrive.
 const MERGED_IDS: usize = 1 << 15;
 const MERGED_IDS_IF_IDLE: usize = 1 << 18;
-/// Events, or transfers of compact ones, that wait for their confirmation, or for the thread while it writes a file: those of more than a second at 400,000 a second.
+/// The capacity of the event queue, counting each transfer of a compact event separately. Events queue up
+/// while they await confirmation or the thread writes a file. This covers more than a second at 400,000 per
+/// second.
 const QUEUED_EVENTS: usize = 1 << 19;
-/// With more waiting events the thread no longer yields. Each id is merged several times, so merges keep up only below this.
+/// With more queued events than this, the thread stops yielding the CPU. Each id is merged several times, so
+/// merging only keeps up below this level.
 const BEHIND_EVENTS: usize = MERGED_IDS / 2;
-/// Time between two polls of the queue, and between those that have found nothing: the events of that time fit into it. The gateway's thread has no time to wake this one.
+/// The intervals at which the queue is polled when busy and when idle. The queue can hold the events of
+/// either interval. Polling spares the gateway's thread the cost of waking this one.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(2);
 const IDLE_QUEUE_INTERVAL: Duration = Duration::from_millis(25);
-/// Time between two attempts to write to a disk that has refused it.
+/// The delay before retrying a failed disk write.
 const WRITE_RETRY: Nanos = Nanos::SECOND;
-/// Time after which the state is written if there were events: a restart applies those of this time again.
+/// How often the index state is saved, if it has changed. A restart replays the events since the last save.
 const SAVE_INTERVAL: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// Time between two attempts to open the index.
 const OPEN_RETRY: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// The former process of this gateway keeps the directory until it has ended.
+/// The delay between attempts to lock the directory, which this gateway's previous process holds until it
+/// exits.
 const LOCK_RETRY: Nanos = Nanos::from_millis(100);
-/// Time after which the log says that no logger sends events, and then again.
+/// While no logger sends events, a warning is logged at this interval.
 const SILENCE_WARNING: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// A gateway that stops waits so long for the index to be written. Without that, the next start applies the events of the last minute again.
+/// How long a stopping gateway waits for the index to be saved. If it is not saved, the next start replays up
+/// to a minute of events.
 const LAST_WRITE_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// The thread looks this often whether it is to stop.
+/// How often a waiting thread checks for shutdown.
 const PAUSE: Duration = Duration::from_millis(50);
 const FINISH_INTERVAL: Duration = Duration::from_millis(5);
 
-/// What goes on without the index, for log lines.
+/// Explains in log messages how the exchange behaves without the index.
 const EFFECT: &str = "until then engines compare new ClOrdIDs with those that they remember, and reject orders once they have forgotten some today (`engine.names`); likewise transfers, once they have forgotten the id of any";
 
-/// The index in the gateway's thread.
+/// The gateway thread's side of the index: it does lookups, and feeds events to the index thread.
 pub(crate) struct GatewayIds {
     reader: IdReader<DiskFile>,
-    /// `None` if the gateway's events need not be committed.
+    /// The queue to the index thread. `None` if the commit gate is off, because the gateway's events may then
+    /// be uncommitted.
     events: Option<EventSender>,
     confirmations: Confirmations,
     backlog: IndexBacklog,
@@ -112,7 +121,7 @@ impl UsedIdIndex for GatewayIds {
     }
 
     fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
-        // Heartbeats come many times a second, and bring the time.
+        // Control messages serve as a periodic tick here, since heartbeats arrive many times per second.
         self.backlog.handle_indexed(now, Outbound(self.indexed.load(Ordering::Relaxed)));
         if let Some(events) = &mut self.events {
             if self.confirmations.handle_message(now, from, message) {
@@ -140,11 +149,11 @@ impl IdIndexWriter {
     }
 }
 
-/// Opens the index in a thread of its own, and follows the events until the process is asked to stop. Returns the
-/// end for the gateway's thread, and the thread. `commit_gate`: the gateway takes committed events only.
+/// Spawns the thread that opens the index and keeps it up to date until shutdown. Returns the gateway's side
+/// of the index and the thread's handle. `commit_gate` says whether the gateway sees only committed events.
 ///
 /// # Errors
-/// The system cannot start a thread.
+/// The thread cannot be spawned.
 pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(GatewayIds, IdIndexWriter)> {
     let (sender, mut queue) = event_queue(QUEUED_EVENTS);
     let (published, indexed) = (PublishedIds::default(), Arc::default());
@@ -157,7 +166,7 @@ pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(Gateway
         started: started.clone(),
     };
     let run = move || {
-        // A defect here must not end trading: the index is opened again as the disk has it.
+        // A panic in the index must not stop trading. Catch it and reopen the index from disk.
         while catch_unwind(AssertUnwindSafe(|| thread.run(&mut queue))).is_err() && thread.wait(OPEN_RETRY) {}
     };
     let thread = std::thread::Builder::new().name("ids".to_owned()).spawn(node::health::inherit(run))?;
@@ -314,7 +323,7 @@ impl IdIndexThread {
             }
             let mut is_idle = true;
             if ids.is_full() {
-                // No more fits into the memory.
+                // The in-memory buffer is full, so apply no more events until a write succeeds.
                 self.wait(WRITE_RETRY);
             } else if let Some(count) = apply_queued(&mut ids, queue) {
                 if follower.take().is_some() {
@@ -375,7 +384,7 @@ impl IdIndexThread {
             let is_behind = follower.is_some() || queue.waiting() > BEHIND_EVENTS;
             Ok(if is_behind { Progress::Behind } else { Progress::KeepingUp })
         })?;
-        // Without this, the next process applies the last events again.
+        // Drain the queue and save the state, so that the next start need not replay recent events.
         if !ids.is_full() {
             apply_queued(&mut ids, queue);
         }

@@ -20,7 +20,8 @@ use zeroize::Zeroizing;
 
 pub use secrets::CredentialsError;
 
-/// The most memory and passes of one check. Other checks wait for it.
+/// Upper bounds on the Argon2 memory and passes. Checks run one at a time, so an expensive hash delays other
+/// logons.
 const MAX_MEMORY_KIB: u32 = 256 << 10;
 const MAX_PASSES: u32 = 16;
 /// Allowed lengths of a password, in bytes.
@@ -45,7 +46,7 @@ impl CredentialStore {
         Self::parse(path, &secrets::read(path)?, sessions)
     }
 
-    /// Reads a text; errors name `path`.
+    /// Parses the contents of a credentials file. `path` is used only in error messages.
     pub fn parse(path: &Path, text: &str, sessions: &[String]) -> Result<Self, CredentialsError> {
         let refused = |line: usize, reason| CredentialsError::Refused { path: path.to_owned(), line, reason };
         let mut hashes = Vec::new();
@@ -80,9 +81,8 @@ impl CredentialStore {
         self.hashes.binary_search_by(|(known, _)| known.as_bytes().cmp(comp_id))
     }
 
-    /// Checks a password. This takes tens of milliseconds, and as long for an unknown CompID: then the
-    /// password is checked against the hash of a fixed other CompID, so that the time does not show which
-    /// CompIDs exist.
+    /// Checks a password, which takes tens of milliseconds. An unknown CompID is checked against the hash of
+    /// another, deterministically chosen CompID, so that timing does not reveal which CompIDs exist.
     #[must_use]
     pub fn verify(&self, credentials: &LogonCredentials) -> PasswordVerdict {
         let found = self.find(&credentials.comp_id);
@@ -127,12 +127,12 @@ pub struct HashingCost {
 }
 
 impl HashingCost {
-    /// For passwords of [`random_password`]: they cannot be guessed, however fast a check is.
+    /// A low cost for passwords from [`random_password`], which cannot be guessed however fast the hash is.
     pub const LIGHT: Self = Self { memory_kib: 64, passes: 1 };
 }
 
 impl Default for HashingCost {
-    /// For passwords that people choose.
+    /// The default Argon2 cost, for passwords that people choose.
     fn default() -> Self {
         Self { memory_kib: Params::DEFAULT_M_COST, passes: Params::DEFAULT_T_COST }
     }
@@ -151,18 +151,18 @@ pub fn random_password() -> Secret {
 /// Why a password cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PasswordError {
-    /// It is too short or too long.
+    /// The password is too short or too long.
     #[error("a password has 8 to 128 bytes")]
     Length,
     /// A Logon cannot carry control characters.
     #[error("a password must have no control characters")]
     Control,
-    /// It cannot be hashed.
+    /// Hashing failed.
     #[error("the password cannot be hashed: {0}")]
     Hash(argon2::password_hash::Error),
 }
 
-/// Makes the line of the file that lets a CompID log on with this password, with its line end.
+/// Returns the credentials file line for this CompID and password, including the newline.
 pub fn line(comp_id: &str, password: &Secret, cost: HashingCost) -> Result<String, PasswordError> {
     if !PASSWORD_LENGTHS.contains(&password.expose().len()) {
         return Err(PasswordError::Length);
@@ -219,8 +219,8 @@ mod tests {
             for wrong in ["", "secret", &right[1..], &format!("{right} ")] {
                 assert_eq!(credentials.verify(&sent(own, None, wrong)), PasswordVerdict::Wrong);
             }
-            // An unknown CompID is checked against another's hash, and does not pass with the right password
-            // for it either.
+            // An unknown CompID is checked against another CompID's hash, but must fail even if the password
+            // matches that hash.
             for unknown in ["CLIENT3", "", "CLIENT1 "] {
                 assert_eq!(credentials.verify(&sent(unknown, None, &right)), PasswordVerdict::Unknown);
             }

@@ -50,13 +50,14 @@ impl DuplicateLogons {
         if let Some((earlier, _)) = earlier {
             self.0.remove(&earlier);
         }
-        // The time limit of the first attempt holds for all that follow.
+        // Keep the first attempt's deadline, so that retries do not extend it.
         let probed_at = earlier.map_or(now, |(_, probed_at)| probed_at);
         self.0.insert(connection, DuplicateLogon { client, identified, probed_at });
         earlier.map(|(earlier, _)| earlier)
     }
 
-    /// Keeps bytes of a waiting connection. Returns whether it may go on waiting; `None` if it does not wait.
+    /// Buffers bytes from a waiting connection. Returns whether it is still within its byte limit, or `None`
+    /// if the connection is not waiting.
     pub(crate) fn handle_bytes(&mut self, connection: ConnectionId, bytes: &[u8]) -> Option<bool> {
         let received = &mut self.0.get_mut(&connection)?.identified.received;
         received.extend_from_slice(bytes);
@@ -85,8 +86,8 @@ impl DuplicateLogons {
     }
 }
 
-/// Answers a Logon with a Logout while its session goes on over another connection. `next_out` is the
-/// MsgSeqNum (34) of that session's next message.
+/// Rejects a duplicate Logon with a Logout, without disturbing the session's existing connection. `next_out`
+/// is that session's next outbound MsgSeqNum (34).
 pub(crate) fn refuse_duplicate(
     config: &Config,
     next_out: u64,

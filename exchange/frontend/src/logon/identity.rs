@@ -1,5 +1,5 @@
-//! Reads from a connection's first message which client it comes from, and defines the port that checks its
-//! password.
+//! Extracts the client's credentials from a connection's first message, and defines the interface for
+//! checking passwords.
 
 use crate::session::ConnectionId;
 use fix::frame::check_sum;
@@ -9,15 +9,15 @@ use sbe::{ClientMessage, FramingError};
 use wire::Nanos;
 use zeroize::Zeroize;
 
-/// `10=`, three digits and SOH.
+/// The length of the FIX trailer: `10=`, three digits and SOH.
 const TRAILER: usize = 7;
 const DAY: Nanos = Nanos(86_400 * Nanos::SECOND.0);
 
-/// What the first bytes of a connection hold.
+/// The result of parsing a connection's first bytes.
 pub(crate) enum FirstMessage {
     /// Less than a whole message.
     Incomplete,
-    /// Something else than a Logon.
+    /// Anything other than a Logon.
     NotLogon,
     /// More bytes than a Logon may have.
     TooLong,
@@ -32,12 +32,12 @@ pub struct LogonCredentials {
     pub comp_id: Vec<u8>,
     /// Username (553), if there is one. Some clients put a password there, so it is kept secret.
     pub username: Option<Secret>,
-    /// Password (554), or RawData (96) without one, as in FIX 4.2. Empty without both.
+    /// Password (554), falling back to RawData (96) as used in FIX 4.2. Empty if both are absent.
     pub password: Secret,
 }
 
-/// Reads the first message of a connection, which may have `longest` bytes. Its password is overwritten in
-/// place: the session core never sees it.
+/// Parses a connection's first message, of at most `longest` bytes. Overwrites the password in place, so that
+/// the session layer never sees it.
 pub(crate) fn read_first_message(unread: &mut [u8], longest: usize, fields: &mut FieldTable) -> FirstMessage {
     if sbe::begins_message(unread) {
         return read_binary_logon(unread, longest);
@@ -81,7 +81,7 @@ fn read_binary_logon(unread: &mut [u8], longest: usize) -> FirstMessage {
         username: None,
         password: Secret::new(&logon.password),
     };
-    // After the block come the CompID and the password, each after its length.
+    // The fixed block is followed by the CompID and the password, each with a length prefix.
     let body_at = frame.header.len - frame.body.len();
     let password_at =
         body_at + usize::from(frame.header.block_len) + 2 * size_of::<u16>() + logon.comp_id.len();
@@ -90,9 +90,9 @@ fn read_binary_logon(unread: &mut [u8], longest: usize) -> FirstMessage {
     FirstMessage::Logon(credentials)
 }
 
-/// Whether a Logon is addressed to this exchange and was sent today. Then its sender is told what is wrong
-/// with it, even before it is authenticated. Other Logons are closed without an answer, as the acceptance
-/// tests of FIX demand.
+/// Whether a Logon is addressed to this exchange and its SendingTime is within a day of `now`. If so, even an
+/// unauthenticated sender is told why it is rejected. Other connections are closed silently, as the FIX
+/// acceptance tests require.
 pub(crate) fn is_addressed_to(comp_id: &str, logon: &[u8], now: Nanos) -> bool {
     let Scan::Message { len } = scan(logon, logon.len()) else { return false };
     let mut fields = FieldTable::new();

@@ -16,20 +16,20 @@ use zeroize::Zeroizing;
 /// Limits for connections that have not logged on.
 #[derive(Clone, Copy, Debug)]
 pub struct PendingLogonLimits {
-    /// Time from the connection to an accepted Logon.
+    /// The time allowed between connecting and having the Logon accepted.
     pub logon_timeout: Nanos,
     /// The longest Logon, in bytes.
     pub max_logon_bytes: usize,
     /// Bytes that a connection may send before its Logon is accepted.
     pub max_received_bytes: usize,
-    /// Connections that have not logged on, at the same time.
+    /// The maximum number of concurrent connections that have not logged on.
     pub max_connections: usize,
     /// Slows down clients that guess passwords.
     pub throttle: ThrottleSettings,
 }
 
 impl PendingLogonLimits {
-    /// Those of `[fix]`.
+    /// Reads the limits from the `[fix]` section of the configuration.
     #[must_use]
     pub fn of(fix: &node::configuration::Fix) -> Self {
         Self {
@@ -45,12 +45,14 @@ impl PendingLogonLimits {
     }
 }
 
-/// All connections that have not logged on, at a gateway or a publisher. Their numbers must rise.
+/// All connections of a gateway or publisher that have not logged on. Connection ids must be assigned in
+/// increasing order.
 pub struct PendingLogons {
     limits: PendingLogonLimits,
     /// Whether a Logon needs a password.
     needs_password: bool,
-    /// The passwords that the log has, by CompID. They are always needed.
+    /// Password hashes from the replicated log, by CompID. These sessions need a password regardless of
+    /// `needs_password`.
     logged_passwords: BTreeMap<Vec<u8>, TokenHash>,
     connections: BTreeMap<ConnectionId, PendingLogon>,
     /// Connections whose password waits to be checked, in the order of their Logons.
@@ -66,7 +68,7 @@ pub struct PendingLogons {
 
 struct PendingLogon {
     address: IpAddr,
-    /// The CompIDs that its certificate names, if it has one.
+    /// The CompIDs named in the client's certificate, if it presented one.
     certified: Option<Vec<String>>,
     received: Zeroizing<Vec<u8>>,
     deadline: Nanos,
@@ -99,9 +101,9 @@ pub enum LogonDecision {
 
 /// A connection whose CompID is known and, where that is required, authenticated.
 pub struct IdentifiedConnection {
-    /// Where it comes from.
+    /// The client's IP address.
     pub address: IpAddr,
-    /// It has proved its CompID with a password or a certificate.
+    /// Whether the client has proved its CompID with a password or a certificate.
     pub is_authenticated: bool,
     /// SenderCompID (49) of its Logon.
     pub comp_id: Vec<u8>,
@@ -110,7 +112,7 @@ pub struct IdentifiedConnection {
 }
 
 impl PendingLogons {
-    /// Begins without a connection, and requires no passwords.
+    /// Creates an empty set that does not require passwords.
     #[must_use]
     pub fn new(limits: PendingLogonLimits) -> Self {
         Self {
@@ -132,12 +134,12 @@ impl PendingLogons {
         self.needs_password = true;
     }
 
-    /// The session with this CompID has this password from now on.
+    /// Sets or replaces the password hash for `comp_id`.
     pub fn set_password(&mut self, comp_id: Vec<u8>, password: TokenHash) {
         self.logged_passwords.insert(comp_id, password);
     }
 
-    /// Adds a connection. Returns another one that is to be closed if there are too many.
+    /// Adds a connection. If that exceeds the limit, returns a connection for the caller to close.
     pub fn handle_connected(
         &mut self,
         now: Nanos,
@@ -152,8 +154,8 @@ impl PendingLogons {
         if is_crowded { self.make_room(now, ConnectionRefusal::TooManyPending) } else { None }
     }
 
-    /// Refuses a connection to make room for another: the oldest one of the address with the most
-    /// connections. So an address that takes all the room loses it first.
+    /// Evicts the oldest connection of the address that has the most pending connections. An address that
+    /// hogs the slots is therefore the first to lose them.
     pub fn make_room(&mut self, now: Nanos, refusal: ConnectionRefusal) -> Option<ConnectionId> {
         let mut counts = BTreeMap::<IpAddr, usize>::new();
         for pending in self.connections.values() {
@@ -165,8 +167,7 @@ impl PendingLogons {
         Some(oldest)
     }
 
-    /// The certificate of a connection was verified. It names these CompIDs; the connection can log on as no
-    /// other.
+    /// Restricts a connection to the CompIDs named in its verified certificate.
     pub fn handle_certificate(&mut self, connection: ConnectionId, comp_ids: Vec<String>) {
         if let Some(pending) = self.connections.get_mut(&connection) {
             pending.certified = Some(comp_ids);
@@ -178,7 +179,7 @@ impl PendingLogons {
         self.connections.remove(&connection);
     }
 
-    /// Takes what a connection has sent.
+    /// Buffers bytes from a connection, and starts authentication once its Logon is complete.
     pub fn handle_bytes(&mut self, now: Nanos, connection: ConnectionId, bytes: &[u8]) -> LogonDecision {
         let Some(pending) = self.connections.get_mut(&connection) else { return LogonDecision::Wait };
         let PendingLogon { address, certified, received, state, .. } = pending;
@@ -212,7 +213,7 @@ impl PendingLogons {
             return self.refuse(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
         }
         if let Some(logged) = logged {
-            // Such a password is random and long, so its hash is a fast one.
+            // Passwords in the log are long and random, so they use a fast hash that can be checked inline.
             let is_right = logged == TokenHash::of_token(credentials.password.expose());
             self.submitted
                 .insert(connection, SubmittedCheck { address: *address, comp_id: credentials.comp_id });
@@ -237,7 +238,8 @@ impl PendingLogons {
             else {
                 continue;
             };
-            // Other passwords from there may have failed while this one waited.
+            // Check the throttle again: other attempts from this address may have failed while this one was
+            // queued.
             if self.throttle.remaining_wait(now, address, &credentials.comp_id).is_some() {
                 self.refuse(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
                 self.refused.push(connection);
@@ -249,7 +251,7 @@ impl PendingLogons {
         }
     }
 
-    /// Takes the result of a check.
+    /// Accepts or rejects a connection according to the result of its password check.
     pub fn handle_verdict(
         &mut self,
         now: Nanos,
@@ -268,7 +270,7 @@ impl PendingLogons {
         self.refuse(now, connection, refusal, &comp_id)
     }
 
-    /// Returns a connection that is to be closed: it was refused, or its time is over.
+    /// Returns the next connection to close because it was rejected or has timed out.
     pub fn poll_closed(&mut self, now: Nanos) -> Option<ConnectionId> {
         if let Some(connection) = self.refused.pop() {
             return Some(connection);
@@ -290,11 +292,11 @@ impl PendingLogons {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Nanos> {
-        // Connections are ordered by their numbers, and all have the same time.
+        // Connection ids increase and all connections have the same timeout, so the first one expires first.
         self.connections.values().next().map(|pending| pending.deadline)
     }
 
-    /// Logs that a connection was refused though its Logon was accepted here.
+    /// Logs the rejection of a connection that had already passed identification.
     pub fn log_refusal(&mut self, now: Nanos, refusal: ConnectionRefusal, identified: &IdentifiedConnection) {
         self.log.log_refusal(now, refusal, identified.address, &identified.comp_id);
     }

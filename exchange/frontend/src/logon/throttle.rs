@@ -1,25 +1,25 @@
-//! Slows down clients that guess passwords, and no others.
+//! Throttles password guessing without affecting other clients.
 //!
-//! Each failed Logon adds a *penalty* that expires with time. It counts for the CompID at that address and,
-//! with a tenth of its weight, for the address alone and for the CompID at all addresses. While penalties are
-//! too high, passwords are refused unchecked:
+//! Each failed Logon adds a *penalty* that decays with time. It is charged in full to the pair of address and
+//! CompID, and at a tenth of the weight to the address alone and to the CompID alone. Passwords are rejected
+//! without being checked:
 //!
-//! - from a CompID at one address after a few failures in a row, or after a single one while the CompID has
-//!   too many everywhere,
-//! - from an address after ten times as many failures, with any CompIDs.
+//! - for a pair, after a few consecutive failures, or after a single one if the CompID has too many failures
+//!   across all addresses;
+//! - for an address, after ten times as many failures with any CompIDs.
 //!
-//! So an address without failures of its own is never throttled, and no address waits longer than its own
-//! failures count.
+//! An address without failures of its own is therefore never throttled, and no address waits longer than its
+//! own penalties last.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use wire::Nanos;
 
-/// A failure counts this much less for an address or a CompID alone: many clients may share it.
+/// Divides the penalty charged to an address alone or a CompID alone, because many clients may share one.
 const SHARED_DIVISOR: u64 = 10;
-/// Entries of each kind. When there are more, the one that expires first is dropped.
+/// The capacity of each penalty table. When a table is full, the entry that expires first is evicted.
 const MAX_ENTRIES: usize = 4_096;
-/// The longest CompID. Longer ones are cut: no session has them.
+/// The maximum length of a CompID. Longer ones belong to no session and are truncated.
 const MAX_COMP_ID_BYTES: usize = 32;
 
 /// How strong the throttle is.
@@ -27,7 +27,7 @@ const MAX_COMP_ID_BYTES: usize = 32;
 pub struct ThrottleSettings {
     /// Logons with one CompID that may fail in a row at one address. 0 turns the throttle off.
     pub max_failures: u32,
-    /// After this time one more may fail.
+    /// Once throttled, a client gets one more attempt per this interval.
     pub retry_interval: Nanos,
 }
 
@@ -44,7 +44,7 @@ pub struct LoginThrottle {
 }
 
 impl LoginThrottle {
-    /// Begins without penalties.
+    /// Creates a throttle with no penalties.
     #[must_use]
     pub fn new(settings: ThrottleSettings) -> Self {
         Self {
@@ -74,7 +74,7 @@ impl LoginThrottle {
         waits.into_iter().max().filter(|wait| *wait > Nanos(0))
     }
 
-    /// A password was wrong, or its CompID unknown.
+    /// Records a Logon that had a wrong password or an unknown CompID.
     pub fn record_failure(&mut self, now: Nanos, from: IpAddr, comp_id: &[u8]) {
         let (wait, shared) = (self.settings.retry_interval, self.shared_penalty());
         self.pairs.add(now, (from, key(comp_id)), wait);
@@ -230,7 +230,8 @@ mod tests {
                     failures.entry((from, None)).or_default().push(now);
                 }
             }
-            // Between any two of its failures no address had more than the limit and what time allows.
+            // In any interval, an address fails at most the burst limit plus the attempts regained during
+            // that interval.
             for ((_, client), at) in failures {
                 let (allowed, wait) = if client.is_some() { (3, WAIT.0) } else { (30, WAIT.0 / SHARED_DIVISOR) };
                 for (first, from) in at.iter().enumerate() {

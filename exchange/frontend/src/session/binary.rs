@@ -1,4 +1,6 @@
-//! A session's part in the binary protocol, and what a client sends in it. Its requests continue in [`super::requests`].
+//! The binary-protocol state of a session, and the handling of its inbound messages. Decoded requests are
+//! passed to [`super::requests`], so that both protocols share the same id checks, quotas and overload
+//! handling.
 
 use crate::binary::connection::{BinaryConnection, Input};
 use crate::binary::reports::markets;
@@ -12,11 +14,11 @@ use wire::keys::TokenHash;
 use wire::{Nanos, Rules, SessionId};
 
 pub(crate) struct BinarySession {
-    /// The present connection, if it is of this protocol.
+    /// The current connection, if it uses the binary protocol.
     pub(super) connection: Option<Box<BinaryConnection>>,
-    /// Messages that earlier ones have received.
+    /// The number of messages received on this session's earlier binary connections.
     earlier_messages: u64,
-    /// The token that the present one has shown.
+    /// The hash of the token presented in the current connection's Logon.
     pub(super) token: TokenHash,
     /// The session or API key for which the last request was sent.
     pub(super) request_owner: SessionId,
@@ -35,14 +37,15 @@ impl BinarySession {
         (self.earlier_messages, self.connection) = (self.received(), None);
     }
 
-    /// Messages since the first connection.
+    /// The total number of binary messages received, across all connections of the session.
     pub(super) fn received(&self) -> u64 {
         self.earlier_messages + self.connection.as_ref().map_or(0, |connection| connection.received())
     }
 }
 
 impl ClientSessions {
-    /// Whether a session may act for API keys over its present connection. The engine decides that too; here it decides whose quota counts.
+    /// Whether the session's current connection may act for API keys. The engine enforces this permission
+    /// itself; the gateway needs it to choose whose quota to charge.
     #[inline]
     pub(super) fn is_trusted(&self, index: usize) -> bool {
         let client = &self.clients[index];
@@ -50,7 +53,7 @@ impl ClientSessions {
             && self.exchange.accounts.trusted_token(client.core.id) == Some(client.binary.token)
     }
 
-    /// Handles the messages that have arrived, and writes those that wait.
+    /// Handles the messages received from a binary client, then flushes its pending output.
     pub(super) fn process_binary(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         while let ClientSession { core, binary, .. } = &mut self.clients[index]
             && core.held.is_none()
@@ -88,7 +91,7 @@ impl ClientSessions {
                 client.refuse_logon(now, &text);
             }
             Ok(cancel) => {
-                // Report numbers begin again only together with those of FIX.
+                // Report numbers can only be reset together with the FIX sequence numbers.
                 let resets =
                     !rules.keeps_fix_numbers() || client.core.delivery.latest() >= self.config.max_report;
                 self.request_logon(now, index, (CLIENT_SEQ.into(), resets), cancel, out);

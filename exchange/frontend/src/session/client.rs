@@ -1,4 +1,6 @@
-//! One client's session: the core, and on top of it the protocol of its present connection.
+//! One client's session. It combines the protocol-independent core with the FIX and binary state, and
+//! dispatches each operation to the protocol of the current connection. Delivery is tracked in the core, so
+//! it carries over when a client switches protocols.
 
 use crate::fix::reports::ReportContext;
 use crate::session::Out;
@@ -16,13 +18,14 @@ use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq};
 /// Why a valid request is not sent to the exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Obstacle {
-    /// The session has asked for too much.
+    /// The session has exceeded its quota.
     Quota,
-    /// The exchange cannot take it now.
+    /// The exchange cannot accept the request at the moment.
     Unavailable,
 }
 
-/// While `binary` has a connection, `fix` is disconnected and keeps its numbers.
+/// A client's session in either protocol. While `binary` has a connection, `fix` is disconnected but keeps
+/// its sequence numbers.
 pub(crate) struct ClientSession {
     pub(crate) core: SessionCore,
     pub(crate) fix: FixSession,
@@ -32,7 +35,7 @@ pub(crate) struct ClientSession {
 impl ClientSession {
     // -- the connection -------------------------------------------------------------------------------------
 
-    /// The session gets a connection that has sent these bytes.
+    /// Attaches a new connection. Its first `bytes` determine the protocol.
     pub(super) fn connected(&mut self, now: Nanos, bytes: &[u8]) {
         if sbe::begins_message(bytes) {
             self.binary.connected(now);
@@ -65,7 +68,7 @@ impl ClientSession {
             .map_or(self.fix.session.is_logged_on(), |binary| binary.is_logged_on())
     }
 
-    /// Messages since the first connection, with those that could not be read.
+    /// The total number of messages received across all connections, including garbled ones.
     pub(super) fn received_messages(&self) -> u64 {
         let Counters { received, garbled, .. } = self.fix.session.counters();
         received + garbled + self.binary.received()
@@ -85,7 +88,7 @@ impl ClientSession {
         }
     }
 
-    /// Asks the client for a sign of life.
+    /// Sends a test request to check that the client is still alive.
     pub(super) fn probe(&mut self, now: Nanos) {
         match &mut self.binary.connection {
             Some(binary) => binary.probe(now),
@@ -93,7 +96,8 @@ impl ClientSession {
         }
     }
 
-    /// Answers the Logon that the exchange has sequenced as report `opened`, and starts the reports.
+    /// Accepts the client's Logon and starts delivering reports. `opened` is the report number of the event
+    /// that confirmed the logon.
     pub(super) fn accept_logon(&mut self, now: Nanos, opened: ReportSeq) {
         let delivery = &mut self.core.delivery;
         let is_accepted = match &mut self.binary.connection {
@@ -114,7 +118,7 @@ impl ClientSession {
         }
     }
 
-    /// Refuses the pending Logon with this reason.
+    /// Rejects the pending Logon, giving `text` as the reason.
     pub(super) fn refuse_logon(&mut self, now: Nanos, text: &str) {
         self.core.ownership.queued_logon = None;
         match &mut self.binary.connection {
@@ -123,7 +127,7 @@ impl ClientSession {
         }
     }
 
-    /// Nothing happens unless the client is logged on.
+    /// Sends a Logout with `text`. Does nothing unless the client is logged on.
     pub(super) fn logout(&mut self, now: Nanos, text: fmt::Arguments<'_>) {
         match &mut self.binary.connection {
             Some(binary) => binary.logout(now, text),
@@ -131,7 +135,7 @@ impl ClientSession {
         }
     }
 
-    /// Refuses the last request, which has this id and may be accepted later.
+    /// Rejects the most recent request as retryable. `id` is that request's id.
     pub(super) fn refuse_for_now(
         &mut self,
         now: Nanos,
@@ -149,14 +153,15 @@ impl ClientSession {
 
     // -- which gateway owns the session ---------------------------------------------------------------------
 
-    /// This gateway owns the session from report `opened` on, and continues the numbers that the log shows.
+    /// Makes this gateway the session's owner as of report number `opened`, and resumes from the sequence
+    /// numbers recorded in the log.
     pub(super) fn take_ownership(&mut self, opened: ReportSeq) {
         if let Some((numbers, is_new_owner)) = self.core.take_ownership() {
             self.fix.continue_numbers(&numbers, is_new_owner.then_some(opened));
         }
     }
 
-    /// Another gateway owns the session.
+    /// Gives up ownership of the session and stops delivering its reports.
     pub(super) fn release_ownership(&mut self) {
         let ownership = &mut self.core.ownership;
         (ownership.is_owned, ownership.is_open_at_exchange) = (false, ownership.logon_requested_at.is_some());
@@ -164,7 +169,7 @@ impl ClientSession {
         self.stop_reports();
     }
 
-    /// Both numbers begin at 1 with the next Logon, through this gateway or another one.
+    /// Handles a session reset: both FIX sequence numbers restart at 1 with the next Logon, at any gateway.
     pub(super) fn handle_reset(&mut self) {
         self.release_ownership();
         self.core.ownership.handle_reset();
@@ -178,12 +183,13 @@ impl ClientSession {
         self.fix.recall = None;
     }
 
-    /// Returns missing events that are to be fetched now, if there is room for their reports.
+    /// Returns the next range of missed events to fetch, unless the FIX resend backlog is too large to take
+    /// more reports.
     pub(super) fn fetch_missing(&mut self) -> Option<ReportRange> {
         if self.fix.has_backlog() { None } else { self.core.delivery.fetch_missing() }
     }
 
-    /// Reports an event of the session. Returns events that are to be fetched first, if some are missing.
+    /// Reports an event to the client. If earlier events are missing, returns the range to fetch first.
     pub(super) fn handle_event(
         &mut self,
         now: Nanos,
@@ -218,7 +224,8 @@ impl ClientSession {
         Ok(None)
     }
 
-    /// Takes fetched events, for the delivery or for a recall. Returns the events that are to be fetched next.
+    /// Handles events fetched from the log, either to fill a delivery gap or to rebuild messages for a FIX
+    /// resend. Returns the next range to fetch, if any.
     pub(super) fn handle_fetched(
         &mut self,
         now: Nanos,
@@ -231,7 +238,7 @@ impl ClientSession {
         }
         let Some(held) = self.core.delivery.end_fetch(wanted) else { return Ok(None) };
         if self.fix.has_backlog() {
-            // The events are fetched again when there is room.
+            // Drop the events. They are fetched again once the resend backlog has drained.
             return Ok(None);
         }
         for event in events(fetched) {
@@ -247,7 +254,7 @@ impl ClientSession {
         Ok(missing.or_else(|| self.fetch_missing()))
     }
 
-    /// Skips events up to this one that no log has any more.
+    /// Skips any undelivered events up to `upto`, because no log retains them any more.
     fn skip_lost(&mut self, now: Nanos, upto: ReportSeq) {
         let delivered = self.core.delivery.delivered();
         if delivered < upto {
@@ -272,15 +279,16 @@ impl ClientSession {
         DeliveryMark { report: self.core.delivery.delivered(), seq: self.fix.session.next_out() - 1 }
     }
 
-    /// Whether this many more messages without an event may be sent: see [`super::delivery::DeliveryMarks`]. `committed` is the last
-    /// committed command of this gateway.
+    /// Whether the gateway may send `messages` more messages that report no event before another delivery
+    /// watermark must commit; see [`super::delivery::DeliveryMarks`]. `committed` is the number of this
+    /// gateway's last committed command.
     pub(super) fn may_send(&mut self, messages: usize, committed: u64) -> bool {
         let DeliveryMark { report, seq } = self.mark();
         !self.core.ownership.is_owned
             || self.core.marks.allow_more(DeliveryMark { report, seq: seq + messages as u64 }, committed)
     }
 
-    /// Writes the present mark into the log. Returns false if no command can be sent.
+    /// Sends the current delivery watermark to the log. Returns false if no command can be sent now.
     pub(super) fn send_mark(&mut self, now: Nanos, commands: &mut CommandSender, out: Out<'_>) -> bool {
         let mark = self.mark();
         let is_sent = commands.try_send(now, &mark.to_command(self.core.id), out);

@@ -1,4 +1,8 @@
-//! What a session is in any protocol: its connection, which gateway owns it, its hours, and how far its reports are delivered.
+//! The protocol-independent state of a session: its connection, owning gateway, schedule and delivery
+//! progress.
+//!
+//! The log decides ownership. A gateway owns a session from the event that confirms its logon until another
+//! gateway's logon or a reset is sequenced. All gateways therefore agree on the order of owners.
 
 use crate::session::delivery::{DeliveryMarks, ReportDelivery};
 use crate::session::held::HeldRequest;
@@ -10,35 +14,36 @@ use wire::command::{CancelOnDisconnect, LogoutReason, SelfTrade, SessionLogon};
 use wire::event::SessionNumbers;
 use wire::{AttachmentBuffer, Nanos, NodeId, ReportSeq, SessionId};
 
-/// It outlives the client's connections.
+/// The protocol-independent state of a session. It persists across the client's connections.
 pub(crate) struct SessionCore {
     pub(crate) id: SessionId,
     pub(crate) comp_id: String,
-    /// Applies where a Logon says nothing else.
+    /// The cancel-on-disconnect policy to use unless the Logon specifies one.
     pub(crate) cancel_on_disconnect: CancelOnDisconnect,
-    /// The self-trade prevention of orders that name none.
+    /// The self-trade prevention mode for orders that do not specify one.
     pub(crate) self_trade: SelfTrade,
-    /// When the session may be logged on, and when its numbers begin at 1.
+    /// When the session may be logged on, and when its sequence numbers reset.
     pub(crate) schedule: SessionSchedule,
-    /// How the configuration of the session contradicts the log, as it was logged last.
+    /// The last reported mismatch between the session's configuration and the replicated log. Kept so that
+    /// each mismatch is warned about only once.
     pub(crate) config_mismatch: Option<String>,
     pub(crate) connection: Option<ClientConnection>,
     pub(crate) ownership: Ownership,
     pub(crate) delivery: ReportDelivery,
     pub(crate) marks: DeliveryMarks,
-    /// What travels beside the last request.
+    /// The attachments to send with the most recent request.
     pub(crate) attached: AttachmentBuffer,
-    /// The last request, while it waits for the index of used ids.
+    /// The most recent request, if it is waiting for a lookup in the used-id index.
     pub(crate) held: Option<HeldRequest>,
 }
 
-/// A session's present connection.
+/// A session's current connection.
 pub(crate) struct ClientConnection {
     pub(crate) id: ConnectionId,
     pub(crate) address: IpAddr,
-    /// When bytes came last.
+    /// When bytes were last received.
     pub(crate) received_at: Nanos,
-    /// It accepts no more bytes until the client reads.
+    /// Whether sending is blocked until the client reads more.
     pub(crate) is_send_blocked: bool,
     /// When the schedule ends the session.
     pub(crate) closes_at: Option<Nanos>,
@@ -51,40 +56,45 @@ impl ClientConnection {
     }
 }
 
-/// The client is logged out once its requests are answered.
+/// A logout that is postponed until the client's outstanding requests are answered, or until `deadline`.
 pub(crate) struct PendingLogout {
     pub(crate) text: &'static str,
     pub(crate) deadline: Nanos,
-    /// Bytes that came meanwhile. They are not processed, and so not numbered: the next gateway asks for them.
+    /// Bytes received while the logout is pending. They do not advance the inbound sequence number, so the
+    /// next gateway asks the client to resend them.
     pub(crate) unprocessed: Vec<u8>,
 }
 
-/// Which gateway has the session, and the logons and logouts by which this one changes that.
+/// Tracks which gateway owns the session, and this gateway's pending logon and logout commands.
 #[derive(Default)]
 pub(crate) struct Ownership {
-    /// This instance of the gateway owns the session, and has its numbers. Otherwise they are in the log.
+    /// Whether this gateway instance owns the session. If so, its sequence numbers are authoritative;
+    /// otherwise those in the log are.
     pub(crate) is_owned: bool,
     /// When the client sent the Logon that the exchange has not sequenced yet.
     pub(crate) logon_requested_at: Option<Nanos>,
     /// A logon that waits until a command can be sent.
     pub(crate) queued_logon: Option<SessionLogon>,
-    /// Logons that were sent and are not sequenced. Only the last one concerns the present connection.
+    /// The number of logon commands sent but not yet sequenced. Only the latest belongs to the current
+    /// connection.
     pub(crate) logons_in_flight: u32,
-    /// A logon was sent and no logout after it: for the exchange the session is logged on, or soon will be.
+    /// Whether a logon was sent with no logout since. If so, the exchange considers the session logged on, or
+    /// soon will.
     pub(crate) is_open_at_exchange: bool,
     /// A logout that waits until a command can be sent.
     pub(crate) queued_logout: Option<LogoutReason>,
-    /// The client was logged on since this gateway owns the session, so it knows more about the delivery than the log.
+    /// Whether the client has been logged on since this gateway took ownership. If so, the gateway's delivery
+    /// state is more current than the log's.
     has_delivered: bool,
-    /// The numbers of both sides from the last logon in the log, through this gateway or another one.
+    /// The inbound and outbound sequence numbers that the log recorded at the last logon, at any gateway.
     logged_numbers: Option<SessionNumbers>,
     /// The gateway through which the session is logged on, as far as the log shows.
     logged_on_through: Option<GatewayInstance>,
     takeovers: TakeoverBackoff,
 }
 
-/// Makes a client wait that was logged out since another one uses its session through another gateway. If
-/// both were accepted at once, they would log each other out in turns. Each wait in a row is longer.
+/// Exponential backoff for a client that was logged out because a second client took over its session at
+/// another gateway. If reconnects were accepted immediately, the two would keep logging each other out.
 #[derive(Clone, Copy, Debug, Default)]
 struct TakeoverBackoff {
     times: u32,
@@ -93,10 +103,10 @@ struct TakeoverBackoff {
 }
 
 impl TakeoverBackoff {
-    /// The first wait. It can be in vain: when two Logons cross, the one that was given up may have come
-    /// last.
+    /// The initial backoff. It can hit an innocent client: when two of its Logons race, the abandoned one may
+    /// be sequenced last.
     const FIRST_WAIT: Nanos = Nanos(5_000_000_000);
-    /// After this time without a takeover the waits start again.
+    /// The backoff returns to its initial value after this long without a takeover.
     const RESET_AFTER: Nanos = Nanos(600_000_000_000);
 
     fn handle_takeover(&mut self, now: Nanos) {
@@ -107,12 +117,12 @@ impl TakeoverBackoff {
 }
 
 impl Ownership {
-    /// The session was logged on through this gateway, or another one.
+    /// Records the gateway through which the session has logged on.
     pub(crate) fn handle_opened(&mut self, through: GatewayInstance) {
         self.logged_on_through = Some(through);
     }
 
-    /// A gateway has ended the session. A late event of a former owner changes nothing.
+    /// Records that `gateway` has ended the session. A late event from a previous owner is ignored.
     pub(crate) fn handle_closed(&mut self, gateway: NodeId) {
         if self.logged_on_through.is_some_and(|through| through.gateway == gateway) {
             self.logged_on_through = None;
@@ -120,42 +130,44 @@ impl Ownership {
         }
     }
 
-    /// The client has sent or answered a Logout. If another gateway owns the session by then, two clients use
-    /// it.
+    /// Handles a Logout from the client. If another gateway owns the session by now, two clients are
+    /// competing for it, so this starts the backoff.
     pub(crate) fn handle_logout(&mut self, now: Nanos, own: GatewayInstance) {
         if self.logged_on_through.is_some_and(|through| through != own) {
             self.takeovers.handle_takeover(now);
         }
     }
 
-    /// The gateway of another client that uses the session, while this client has to wait for it.
+    /// Returns the competing client's gateway while the takeover backoff is in effect.
     pub(crate) fn competing_gateway(&self, now: Nanos) -> Option<NodeId> {
         self.logged_on_through.filter(|_| now < self.takeovers.until).map(|through| through.gateway)
     }
 
-    /// The log shows both sides' numbers, in this event of the session. A logon follows, through this gateway
-    /// or another one.
+    /// Stores the sequence numbers from a `SessionNumbers` event, which precedes a logon at any gateway.
+    /// `report` is that event's report number.
     pub(crate) fn handle_numbers(&mut self, report: ReportSeq, numbers: &SessionNumbers) {
         let mut numbers = *numbers;
-        // This event itself needs no report.
+        // The `SessionNumbers` event produces no report, so count it as delivered if it is next.
         if { numbers.told }.next() == report {
             numbers.told = report;
         }
         self.logged_numbers = Some(numbers);
     }
 
-    /// The numbers were reset, which leaves the session without an owner.
+    /// Handles a sequence number reset, which leaves the session without an owner.
     pub(crate) fn handle_reset(&mut self) {
         (self.logged_on_through, self.takeovers.until) = (None, Nanos(0));
     }
 
-    /// Whether this gateway knows more than the log about the delivery. One that never had the client logged
-    /// on must not write a mark: it would settle what is uncertain.
+    /// Whether this gateway has a delivery watermark to write. A gateway at which the client never completed
+    /// a logon must not write one: that would clear the log's record of which reports may already have been
+    /// sent.
     pub(crate) fn has_mark(&self) -> bool {
         self.is_owned && self.has_delivered
     }
 
-    /// Whether commands about the session's numbers can be sent. After a pending logon these may be others.
+    /// Whether commands that carry the session's sequence numbers may be sent. They must wait during a
+    /// pending logon, which may change those numbers.
     pub(crate) fn is_settled(&self) -> bool {
         self.is_owned && self.logon_requested_at.is_none()
     }
@@ -179,7 +191,8 @@ impl SessionCore {
         }
     }
 
-    /// This gateway owns the session from here on. Returns the numbers that the log shows, and whether another one had it.
+    /// Makes this gateway the session's owner. Returns the sequence numbers recorded in the log, and whether
+    /// the owner has changed.
     pub(crate) fn take_ownership(&mut self) -> Option<(SessionNumbers, bool)> {
         let is_new_owner = !std::mem::replace(&mut self.ownership.is_owned, true);
         let numbers = self.ownership.logged_numbers?;
@@ -189,7 +202,7 @@ impl SessionCore {
         Some((numbers, is_new_owner))
     }
 
-    /// The client is logged on: its reports begin, and its schedule says until when.
+    /// Starts report delivery after a logon, and sets the time at which the schedule ends the session.
     pub(crate) fn begin(&mut self, now: Nanos) {
         self.ownership.has_delivered = true;
         self.delivery.start();
@@ -201,7 +214,7 @@ impl SessionCore {
         };
     }
 
-    /// Returns why the client cannot be logged on at this time of the day, if it cannot.
+    /// Returns the rejection text for a Logon if `now` is outside the session's hours.
     pub(crate) fn closed_text(&self, now: Nanos) -> Option<String> {
         let SessionState::Closed { opens } = self.schedule.state(now) else { return None };
         let opens =

@@ -1,4 +1,5 @@
-//! Sessions that operators have created while the exchange runs. The log has their CompIDs and the hashes of their passwords.
+//! Sessions that operators create at run time. Their CompIDs and password hashes come from the log, not from
+//! the configuration.
 
 use crate::session::binary::BinarySession;
 use crate::session::client::ClientSession;
@@ -12,7 +13,7 @@ use wire::customers::FixVersion;
 use wire::{Nanos, ParticipantId, SessionId};
 
 impl ClientSessions {
-    /// Adds a session of the configuration or of the log. It gets the next index.
+    /// Adds a session, whether configured or created at run time, under the next free index.
     pub(super) fn add_session(&mut self, client: &ClientConfig, participant: Option<ParticipantId>) {
         let config = &self.config;
         let fix = Config {
@@ -35,7 +36,8 @@ impl ClientSessions {
         self.exchange.comp_ids.insert(client.session, client.comp_id.clone());
     }
 
-    /// Adds a session if an operator has created it, or takes its new password.
+    /// Adds a session that an operator has created. If it already exists, updates its password and logs its
+    /// client out.
     pub(super) fn handle_created(&mut self, now: Nanos, session: SessionId) {
         let Some((&(comp_id, login), cluster)) =
             self.exchange.accounts.created.get(&session).zip(self.config.cluster.as_ref())

@@ -1,5 +1,7 @@
-//! The quotas of participants whose requests trusted sessions send. Each has the limits of the session that first sends for it. So one
-//! customer cannot use up the quota of a web node, and many are not held to that of one.
+//! Per-participant quotas for requests that a trusted session, such as a web node's, sends for its customers.
+//!
+//! Each participant gets its own quota, with the limits of the first session that sends for it. One customer
+//! therefore cannot exhaust a web node's quota, and many customers are not squeezed into a single one.
 
 use crate::exchange::reference_data::DefaultAccounts;
 use crate::fix::requests::{LedgerRequest, Refusal, Request};
@@ -15,7 +17,7 @@ use wire::{AttachmentBuffer, AttachmentKind, Nanos, ParticipantId, SessionId};
 pub(super) struct TrustedSender<'a> {
     pub(super) session: SessionId,
     pub(super) limits: SessionLimits,
-    /// Whose request it is, unless it is a batch.
+    /// The session or API key on whose behalf the request is sent. Not used for batches.
     pub(super) owner: SessionId,
     pub(super) accounts: &'a DefaultAccounts,
 }
@@ -24,7 +26,7 @@ pub(super) struct TrustedSender<'a> {
 pub(super) struct CustomerQuotas {
     quotas: Quotas,
     indexes: HashMap<ParticipantId, usize, FxBuildHasher>,
-    /// The quotas that the last request counts for.
+    /// The indexes of the quotas charged for the most recent request.
     charged: Vec<usize>,
 }
 
@@ -34,8 +36,11 @@ impl CustomerQuotas {
         *self.indexes.entry(participant).or_insert_with(|| self.quotas.add(sender.limits))
     }
 
-    /// Counts a request, and returns why it is refused if it is. In a batch, which is `attached`, it marks the operations of each key
-    /// that is over its quota: the engine refuses those.
+    /// Charges a request to its owner's quota, and returns the exceeded limit if the whole request must be
+    /// rejected.
+    ///
+    /// A batch (in `attached`) may act for several API keys. The operations of each key that is over quota
+    /// are then flagged, and the engine rejects only those.
     pub(super) fn check(
         &mut self,
         now: Nanos,
@@ -64,7 +69,7 @@ impl CustomerQuotas {
         for run in operations.chunk_by(|one, next| key_of(one) == key_of(next)) {
             let key = key_of(&run[0]);
             let index = self.index(sender, key.unwrap_or(sender.session));
-            // A batch has few operations.
+            // The cast cannot truncate, because the size of a batch is bounded.
             match self.quotas.check_operations(now, index, run.len() as u32) {
                 None => self.charged.push(index),
                 exceeded if key.is_none() || run.len() == operations.len() => return exceeded,
@@ -84,25 +89,25 @@ impl CustomerQuotas {
         None
     }
 
-    /// The last request was sent as the command of this number.
+    /// Records that the most recent request was sent as command `number`.
     pub(super) fn handle_sent(&mut self, number: u64, lists_orders: bool) {
         self.charged.drain(..).for_each(|index| self.quotas.handle_sent(number, index, lists_orders));
     }
 
-    /// A list of this many open orders begins.
+    /// Charges the participant for a mass status response that lists `orders` open orders.
     pub(super) fn handle_order_list(&mut self, now: Nanos, participant: Option<ParticipantId>, orders: u32) {
         if let Some(&index) = participant.and_then(|participant| self.indexes.get(&participant)) {
             self.quotas.handle_order_list(now, index, orders);
         }
     }
 
-    /// The commands up to this one were answered.
+    /// Releases the in-flight quota of all commands up to number `upto`, which have been answered.
     pub(super) fn handle_answered(&mut self, upto: u64) {
         self.quotas.handle_answered(upto);
     }
 }
 
-/// The operations, encoded again.
+/// Re-encodes the operations, setting the over-quota flag on those whose index `is_refused` selects.
 fn mark_over_quota(operations: &[Operation<'_>], is_refused: impl Fn(usize) -> bool) -> Vec<u8> {
     let (mut bytes, mut details) = (Vec::new(), AttachmentBuffer::default());
     for (at, operation) in operations.iter().enumerate() {

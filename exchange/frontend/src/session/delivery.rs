@@ -1,23 +1,23 @@
-//! Which reports a client has got: each event of its session once and in order, though the session may have
-//! been at another gateway before.
+//! Delivers each event of a session to its client once and in order, even across gateways.
 //!
-//! The events of a session are numbered without gaps. So a gateway that knows the last delivered one also
-//! knows which are missing: those from the time when the client was away, or connected to another gateway.
-//! They are fetched from the log, and later events wait.
+//! The engine gives each session's events consecutive report numbers. From the last delivered number, a
+//! gateway can therefore tell which events the client missed while it was disconnected or at another gateway.
+//! The gateway fetches those from the log, and holds back newer events until the gap is filled.
 //!
-//! With the [`DeliveryMark`]s in the log, which say how far a client was served, another gateway can take over
-//! the session of one that died.
+//! The gateway periodically writes a delivery watermark ([`DeliveryMark`]) to the log. If it fails, the next
+//! gateway resumes from the last committed watermark. Reports after the watermark may already have been sent,
+//! so FIX clients receive them with PossResend (97).
 
 use archive::ReportRange;
 use wire::command::{MOST_UNMARKED, SessionMark};
 use wire::event::SessionNumbers;
 use wire::{Event, FrameError, ReportSeq, Seq, SessionId, prelude};
 
-/// Bytes of events that wait during a fetch. Events beyond are fetched later.
+/// The maximum bytes of newer events to buffer during a fetch. Events that do not fit are fetched later.
 const MAX_HELD_BYTES: usize = 1 << 20;
 
-/// Events that are fetched at a time: a client that has missed more gets them piece by piece, as fast as it
-/// reads.
+/// The maximum number of events per fetch. A client that has missed more receives them in chunks, at the pace
+/// at which it reads.
 const EVENTS_PER_FETCH: u32 = 512;
 
 /// What to do with an event of the session.
@@ -25,15 +25,15 @@ const EVENTS_PER_FETCH: u32 = 512;
 pub(crate) enum DeliveryDecision {
     /// Report it now.
     Deliver,
-    /// Nothing: it waits, was reported before, or the client is away.
+    /// Send nothing: the event must wait for a fetch, was already reported, or the client is disconnected.
     Skip,
-    /// Fetch these events, which come before it. It waits.
+    /// Fetch this range of earlier events first. The new event is buffered meanwhile.
     Fetch(ReportRange),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum DeliveryState {
-    /// The client is away.
+    /// The client is not logged on at this gateway.
     Paused,
     /// Events are reported as they come.
     Live,
@@ -41,7 +41,7 @@ enum DeliveryState {
     Fetching { upto: ReportSeq, held: Vec<u8> },
 }
 
-/// The delivery of one session's events.
+/// Tracks which of a session's events have been reported, and detects gaps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ReportDelivery {
     session: SessionId,
@@ -50,9 +50,9 @@ pub(crate) struct ReportDelivery {
     delivered: ReportSeq,
     /// Another gateway may have reported the events up to this one.
     uncertain_upto: ReportSeq,
-    /// The last event that has come.
+    /// The highest report number seen for this session.
     latest: ReportSeq,
-    /// The highest cause of an event that has come.
+    /// The highest log sequence number among the commands that produced this session's events.
     latest_cause: Seq,
 }
 
@@ -68,8 +68,8 @@ impl ReportDelivery {
         }
     }
 
-    /// The session was logged on here, and the log knows these numbers. They count if another gateway had the
-    /// session before. Otherwise this gateway may know more than the log.
+    /// Resumes delivery after a logon at this gateway. The log's `numbers` are authoritative if another
+    /// gateway owned the session before. Otherwise this gateway may have delivered more than the log records.
     pub(crate) fn resume(&mut self, numbers: &SessionNumbers, had_other_gateway: bool) {
         if had_other_gateway {
             (self.delivered, self.uncertain_upto) = (numbers.told, numbers.doubtful);
@@ -78,17 +78,17 @@ impl ReportDelivery {
         }
     }
 
-    /// The client has said itself which report it has got last.
+    /// Resumes after `report`, the last report that a binary client says it has received.
     pub(crate) fn continue_after(&mut self, report: ReportSeq) {
         self.delivered = report;
     }
 
-    /// The client is logged on.
+    /// Starts delivery once the client is logged on.
     pub(crate) fn start(&mut self) {
         self.state = DeliveryState::Live;
     }
 
-    /// The client is gone, or the session went to another gateway.
+    /// Stops delivery, for example when the client disconnects or the session moves to another gateway.
     pub(crate) fn pause(&mut self) {
         self.state = DeliveryState::Paused;
     }
@@ -107,11 +107,13 @@ impl ReportDelivery {
         self.delivered <= self.uncertain_upto
     }
 
-    /// Notes an event that has just come, before it is handled.
+    /// Records a newly arrived event before it is handled. `cause` is the sequence number of its originating
+    /// command.
     ///
-    /// A later command's event has a higher number, unless a logon has let the numbers begin again, or an engine that was wrong has
-    /// numbered the earlier ones. Then they continue from here: otherwise the client would miss as many right reports as that engine has
-    /// sent too many, however much later.
+    /// Report numbers normally rise from one command to the next. They go backwards only if a logon has reset
+    /// them, or if a diverged engine numbered the earlier events. Delivery then rewinds to this event.
+    /// Otherwise every surplus report from the diverged engine would later cause a correct one to be dropped
+    /// as a duplicate.
     pub(crate) fn note_event(&mut self, cause: Seq, report: ReportSeq) {
         if cause > self.latest_cause && (1..=self.latest.0).contains(&report.0) {
             self.delivered = self.delivered.min(ReportSeq(report.0 - 1));
@@ -123,7 +125,7 @@ impl ReportDelivery {
         (self.latest, self.latest_cause) = (self.latest.max(report), self.latest_cause.max(cause));
     }
 
-    /// Takes an event of the session, which has just come or was fetched.
+    /// Decides what to do with a live or fetched event, and advances the delivery state.
     pub(crate) fn handle_event(&mut self, report: ReportSeq, event: &[u8]) -> DeliveryDecision {
         self.latest = self.latest.max(report);
         match &mut self.state {
@@ -143,13 +145,14 @@ impl ReportDelivery {
         }
     }
 
-    /// Notes an event that cannot be reported now. [`ReportDelivery::fetch_missing`] brings it back.
+    /// Records an event that cannot be reported now, so that [`ReportDelivery::fetch_missing`] fetches it
+    /// later.
     pub(crate) fn defer(&mut self, report: ReportSeq) {
         self.latest = self.latest.max(report);
     }
 
-    /// The events that were asked for have come. Returns the held events: the caller hands in the fetched
-    /// ones first, then these. `None` if the fetched events are not wanted any more.
+    /// Completes the fetch of `wanted` and returns the events buffered meanwhile. The caller must handle the
+    /// fetched events first, then the buffered ones. Returns `None` if the fetch is stale.
     pub(crate) fn end_fetch(&mut self, wanted: &ReportRange) -> Option<Vec<u8>> {
         let DeliveryState::Fetching { upto, held } = &mut self.state else { return None };
         if (wanted.behind, wanted.upto) != (self.delivered, *upto) {
@@ -160,27 +163,27 @@ impl ReportDelivery {
         Some(held)
     }
 
-    /// Begins to fetch the missing events up to `upto`, a piece at a time. `event` waits.
+    /// Starts fetching the next chunk of missing events, up to `upto` at most, and buffers `event`.
     fn fetch(&mut self, upto: ReportSeq, event: &[u8]) -> ReportRange {
         let upto = upto.min(ReportSeq(self.delivered.0.saturating_add(EVENTS_PER_FETCH)));
         self.state = DeliveryState::Fetching { upto, held: event.to_vec() };
         ReportRange { session: self.session, behind: self.delivered, upto }
     }
 
-    /// Returns what is still missing after all fetched and held events were handed in: there was no room to
-    /// hold it.
+    /// Starts a fetch if delivery still lags after all fetched and buffered events were handled, for example
+    /// because the buffer overflowed. Returns the range to fetch.
     pub(crate) fn fetch_missing(&mut self) -> Option<ReportRange> {
         (self.state == DeliveryState::Live && self.delivered < self.latest)
             .then(|| self.fetch(self.latest, &[]))
     }
 
-    /// No log holds the events up to this one any more.
+    /// Treats the events up to `upto` as delivered, because no log retains them.
     pub(crate) fn skip_to(&mut self, upto: ReportSeq) {
         self.delivered = self.delivered.max(upto);
     }
 }
 
-/// Splits bytes into events, which stand back to back.
+/// Iterates over the events concatenated in `bytes`.
 pub(super) fn events(mut bytes: &[u8]) -> impl Iterator<Item = Result<Event<'_>, FrameError>> {
     std::iter::from_fn(move || {
         if bytes.is_empty() {
@@ -199,14 +202,17 @@ pub(super) fn events(mut bytes: &[u8]) -> impl Iterator<Item = Result<Event<'_>,
     })
 }
 
-/// One step of a session writes fewer messages than this: 16 KiB of them.
+/// An upper bound on the number of messages that a session writes in one step, which produces 16 KiB of
+/// output.
 const MAX_MESSAGES_AT_ONCE: u64 = 1_024;
-/// Events after which a mark is due. Events after the last mark are reported again if this gateway dies.
+/// A delivery watermark is due after this many events. If the gateway fails, the events after the last
+/// watermark are reported again.
 const EVENTS_PER_MARK: u32 = 256;
-/// Messages without an event after which a mark is due, long before the limit.
+/// A delivery watermark is also due after this many messages that report no event, well before the hard
+/// limit.
 const OTHER_MESSAGES_PER_MARK: u64 = MOST_UNMARKED / 4;
 
-/// How far a client was served.
+/// A delivery watermark: how much the gateway has sent to a client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeliveryMark {
     /// The last reported event.
@@ -221,31 +227,36 @@ impl DeliveryMark {
         SessionMark { session, told: self.report, numbered: self.seq }
     }
 
-    /// Messages since an earlier mark that do not report an event.
+    /// The number of messages sent since `earlier` that report no event, such as heartbeats and gateway
+    /// rejections.
     fn other_messages_since(self, earlier: Self) -> u64 {
         let events = self.report.0.saturating_sub(earlier.report.0);
         self.seq.saturating_sub(earlier.seq).saturating_sub(u64::from(events))
     }
 }
 
-/// The marks of one session. A gateway that takes over the session of a dead one skips [`MOST_UNMARKED`]
-/// numbers after the last committed mark, so no gateway may number messages further than that.
+/// The committed and in-flight delivery watermarks of one session.
+///
+/// After a failover, the new gateway skips [`MOST_UNMARKED`] sequence numbers to cover the messages without
+/// an event that were sent since the last committed watermark. No gateway may send more than that, or a
+/// number could be reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeliveryMarks {
     committed: DeliveryMark,
-    /// The oldest and the newest tracked mark that is not committed yet, with the numbers of their commands. Under load
-    /// the next mark is always sent before the latest one is committed.
+    /// The oldest and the newest tracked watermark that have not committed, each with its command number.
+    /// Tracking only the newest would never see a commit under load, where each watermark is sent before the
+    /// previous one commits.
     in_flight: Option<[(u64, DeliveryMark); 2]>,
 }
 
 impl DeliveryMarks {
-    /// The session was logged on, and the log knows these numbers.
+    /// Restarts from the watermark that the log reports at logon.
     pub(crate) fn reset(&mut self, numbers: &SessionNumbers) {
         let committed = DeliveryMark { report: numbers.told, seq: numbers.numbered };
         *self = Self { committed, in_flight: None };
     }
 
-    /// The mark was sent as the command of this number.
+    /// Records that `mark` was sent as command `number`.
     pub(crate) fn handle_sent(&mut self, number: u64, mark: DeliveryMark) {
         let earliest = self.in_flight.map_or((number, mark), |[earliest, _]| earliest);
         self.in_flight = Some([earliest, (number, mark)]);
@@ -259,14 +270,14 @@ impl DeliveryMarks {
         }
     }
 
-    /// Whether a client that was served up to `mark` may get more. `committed` is the last committed command
-    /// of this gateway.
+    /// Whether more messages may be sent after `mark` without running too far ahead of the committed
+    /// watermark. `committed` is the number of this gateway's last committed command.
     pub(crate) fn allow_more(&mut self, mark: DeliveryMark, committed: u64) -> bool {
         self.handle_committed(committed);
         mark.other_messages_since(self.committed) <= MOST_UNMARKED - MAX_MESSAGES_AT_ONCE
     }
 
-    /// Whether another mark is due.
+    /// Whether enough has been sent since the last watermark that `mark` should be written to the log.
     pub(crate) fn is_due(&mut self, mark: DeliveryMark, committed: u64) -> bool {
         self.handle_committed(committed);
         let last = self.in_flight.map_or(self.committed, |[_, (_, mark)]| mark);
@@ -294,7 +305,7 @@ mod tests {
         }
     }
 
-    /// A session whose client comes and goes, and whose missing events are found at any time.
+    /// Models a session whose client connects and disconnects, and whose fetches complete at arbitrary times.
     #[derive(Debug)]
     struct Story {
         delivery: ReportDelivery,
@@ -346,7 +357,7 @@ mod tests {
             delivery.note_event(Seq(cause), ReportSeq(report));
             delivery.handle_event(ReportSeq(report), &[0]) == DeliveryDecision::Deliver
         };
-        // Command 5 has one event, and the wrong engine has sent three.
+        // Command 5 should produce one event, but the diverged engine sent three.
         let events = [(5, 1), (5, 2), (5, 3), (5, 1), (9, 2), (9, 3), (9, 3)];
         assert_eq!(events.map(&mut is_delivered), [true, true, true, false, true, true, false]);
     }

@@ -1,4 +1,5 @@
-//! The sessions of a gateway. Each goes by its index, and is found by its CompID, its number or its connection.
+//! A gateway's table of sessions. Each session has a stable index, which can be looked up by CompID, session
+//! id or connection.
 
 use crate::session::ConnectionId;
 use crate::session::client::ClientSession;
@@ -10,7 +11,7 @@ use wire::SessionId;
 
 #[derive(Default)]
 pub(super) struct Directory {
-    /// Each with whether `logged_on` counts it.
+    /// Each session, paired with whether it is currently counted in `logged_on`.
     clients: Vec<(ClientSession, bool)>,
     pub(super) by_comp_id: BTreeMap<Vec<u8>, usize>,
     pub(super) by_session: HashMap<SessionId, usize, FxBuildHasher>,

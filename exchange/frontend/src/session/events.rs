@@ -1,5 +1,8 @@
-//! What the committed log tells the sessions: which commands are committed, and the events, which become
-//! reports.
+//! Applies committed events to the sessions.
+//!
+//! Events update the gateway's view of the exchange, such as reference data and session ownership. Events
+//! addressed to a session that this gateway owns also become reports. Only committed events arrive here, so a
+//! sequencer failover cannot undo a reported result.
 
 use crate::binary::reports::markets;
 use crate::exchange::beginning::{RestoredState, apply_definition};
@@ -26,17 +29,17 @@ pub(super) struct ExchangeView {
     pub(super) instruments: Instruments,
     pub(super) accounts: DefaultAccounts,
     pub(super) definitions: Definitions,
-    /// CompIDs by session, for copies of reports.
+    /// Each session's CompID, for use in drop copies.
     pub(super) comp_ids: HashMap<SessionId, String, FxBuildHasher>,
-    /// Start of the present trading day; 0 if it is not known.
+    /// The start of the current trading day; 0 if unknown.
     pub(super) day_began: Nanos,
-    /// The engine has the ids of all requests since then.
+    /// The time since which no end of day has cleared the engine's request ids.
     pub(super) ids_known_since: Nanos,
-    /// The last event that was taken.
+    /// The number of the last event handled.
     pub(super) last_event: Outbound,
-    /// The `GatewayOpen` of this incarnation has come back from the exchange.
+    /// Whether the exchange has confirmed this incarnation's `GatewayOpen` command.
     pub(super) is_open: bool,
-    /// Engines differ: new orders and replaces are refused.
+    /// Whether the engines have diverged. New orders and replaces are rejected meanwhile.
     pub(super) is_halted: bool,
 }
 
@@ -49,7 +52,7 @@ impl ExchangeView {
 impl ClientSessions {
     // -- this gateway's instance ----------------------------------------------------------------------------
 
-    /// Begins with what a snapshot tells of the log, instead of all frames and events before it.
+    /// Initializes the sessions from a snapshot, instead of replaying the frames and events before it.
     ///
     /// # Errors
     /// As for [`frontend::CommandSender::handle_committed`].
@@ -72,12 +75,14 @@ impl ClientSessions {
         }
         (self.exchange.definitions, self.exchange.day_began) =
             (definitions, self.exchange.instruments.day_began);
-        // Under rules 1 the snapshot does not tell when a day ended: that may have been just before it.
+        // Under rules version 1, a snapshot does not record when the last day ended. Assume the worst case:
+        // that it ended just before the snapshot.
         self.exchange.ids_known_since =
             if self.exchange.day_began == Nanos(0) { stamp } else { self.exchange.day_began };
         let Some(last) = last else { return Ok(()) };
         self.commands.handle_committed(last)?;
-        // The first command of an incarnation opens it.
+        // An incarnation's first command is its `GatewayOpen`, so any committed command proves that it is
+        // open.
         self.handle_gateway_opened(GatewayInstance {
             incarnation: last.incarnation,
             ..self.commands.instance
@@ -85,9 +90,9 @@ impl ClientSessions {
         Ok(())
     }
 
-    /// Begins again after this gateway was away for longer than every log reaches: logs all clients out, and
-    /// forgets what it knew of the exchange. The log has the delivery marks, so their next Logon continues
-    /// the sessions, through this gateway or another one.
+    /// Starts over after this gateway has fallen further behind than any log retains. Logs all clients out
+    /// and discards the view of the exchange. The delivery watermarks are in the log, so clients can resume
+    /// their sessions at any gateway.
     pub(crate) fn restart(&mut self, now: Nanos, config: &SessionsConfig, out: Out<'_>) {
         self.handle_shutdown(now, out);
         let former = std::mem::replace(self, Self::new(config));
@@ -102,18 +107,18 @@ impl ClientSessions {
         if instance == self.commands.instance && self.has_incarnation() {
             self.exchange.is_open = true;
             tracing::info!(incarnation = %instance.incarnation, "the exchange has opened this gateway's incarnation");
-            // Sessions that contradict the log are logged now, and not only when their clients come.
+            // Warn about misconfigured sessions now, without waiting for their clients to connect.
             self.clients.indexes().for_each(|index| _ = self.contradicts_log(index));
         }
     }
 
     // -- events ---------------------------------------------------------------------------------------------
 
-    /// Takes the next event whose cause is committed. Reports are sent with the next
-    /// [`ClientSessions::handle_time`].
+    /// Handles the next event whose originating command has committed. The resulting reports are sent by the
+    /// next call to [`ClientSessions::handle_time`].
     ///
     /// # Errors
-    /// The event cannot be read.
+    /// The event cannot be decoded.
     pub fn handle_event(&mut self, now: Nanos, event: &Event<'_>) -> Result<(), FrameError> {
         let header = event.header();
         self.exchange.last_event = header.outbound;
@@ -122,7 +127,8 @@ impl ClientSessions {
         if let Some(index) = index {
             self.clients[index].core.delivery.note_event(event.cause().seq, header.report);
         }
-        // Most events are about the orders and transfers of other gateways' clients.
+        // Fast path: most events only report on orders and transfers of other gateways' clients, and need not
+        // be decoded.
         let is_only_report = header.kind == compact::KIND
             || matches!(
                 EventKind::of(header.kind),
@@ -150,17 +156,18 @@ impl ClientSessions {
         Ok(())
     }
 
-    /// The events that have arrived are all handled.
+    /// Signals that the current burst of events has been handled.
     pub(crate) fn end_events(&mut self) {
         self.used_ids.end_events();
     }
 
-    /// The active rules, as far as the events tell.
+    /// The active rules version, according to the events handled so far.
     pub(crate) fn rules(&self) -> Rules {
         self.exchange.instruments.rules
     }
 
-    /// Takes an event that may change what the gateway knows. `index` is that of its recipient.
+    /// Applies an event that may change reference data or session state. `index` identifies the recipient's
+    /// session, if any.
     #[inline(never)]
     fn handle_change(
         &mut self,
@@ -217,15 +224,15 @@ impl ClientSessions {
         Ok(())
     }
 
-    /// Takes a message of the control group.
+    /// Passes a cluster control message to the used-id index.
     pub(crate) fn handle_control(&mut self, now: Nanos, from: NodeId, message: &cluster::Message) {
         self.used_ids.handle_control(now, from, message);
     }
 
-    /// Takes events that were fetched for a client.
+    /// Handles events that were fetched from the log for a client.
     ///
     /// # Errors
-    /// An event cannot be read.
+    /// An event cannot be decoded.
     pub fn handle_fetched(&mut self, now: Nanos, fetched: &FetchedReports) -> Result<(), FrameError> {
         let Some(&index) = self.clients.by_session.get(&fetched.wanted.session) else { return Ok(()) };
         let context = self.exchange.context();
@@ -259,12 +266,13 @@ impl ClientSessions {
 
     // -- the sessions' owners -------------------------------------------------------------------------------
 
-    /// A session was logged on through a gateway. If it was this one, the client's Logon is answered.
+    /// Handles a committed logon through the gateway `owner`. If that is this gateway, accepts the client's
+    /// Logon. Otherwise gives up the session and logs out the local client.
     fn handle_session_opened(&mut self, now: Nanos, index: usize, owner: GatewayInstance, report: ReportSeq) {
         let client = &mut self.clients[index];
         if owner == self.commands.instance {
-            // This holds even if the client is gone already: no other gateway numbers its messages from here
-            // on.
+            // Take ownership even if the client has already disconnected: from this point in the log, no
+            // other gateway assigns the session's sequence numbers.
             client.take_ownership(report);
             if client.fix.has_questions() {
                 self.work.poss_dups.insert(index);
@@ -285,8 +293,8 @@ impl ClientSessions {
         }
     }
 
-    /// Both numbers of a session begin at 1 with its next Logon. A client that is logged on uses the former
-    /// numbers, so it is logged out.
+    /// Handles a reset, after which both sequence numbers restart at 1 with the next Logon. A client that is
+    /// logged on still uses the old numbers, so it is logged out.
     fn handle_session_reset(&mut self, now: Nanos, index: usize, act: &OperatorAction) {
         let client = &mut self.clients[index];
         client.handle_reset();

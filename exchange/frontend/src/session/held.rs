@@ -1,27 +1,29 @@
-//! Requests that wait for a moment, since the index of used ids reads an answer from its disk, or catches up. The client's later
-//! requests wait too, so their order stays.
+//! Holds a request briefly while the used-id index reads from disk or catches up, so that the gateway's
+//! thread never blocks on a lookup. The client's later requests wait too, which preserves their order. After
+//! a timeout, the request proceeds unchecked.
 
 use crate::exchange::used_ids::RequestIds;
 use crate::fix::requests::{LedgerRequest, Request};
 use crate::session::{ClientSessions, Out};
 use wire::Nanos;
 
-/// Time between two look-ups. A disk needs about as long for a block.
+/// The interval between lookup attempts, roughly the time to read one block from disk.
 const RETRY_INTERVAL: Nanos = Nanos::from_micros(100);
 
-/// After this time a request goes on unchecked: the disk may have failed.
+/// After this long, a held request proceeds without an id check, in case the disk has failed.
 const HOLD_TIMEOUT: Nanos = Nanos::from_millis(50);
-/// The same for a ledger batch. An unchecked transfer is rejected, and a disk that takes many batches can be slow to read. Clients give
-/// up a gateway that is silent for a second.
+/// The hold timeout for ledger batches. It is longer because an unchecked transfer is rejected, and reads can
+/// be slow on a disk that is busy writing batches. It must stay under one second, after which clients abandon
+/// a silent gateway.
 const BATCH_HOLD_TIMEOUT: Nanos = Nanos::from_millis(400);
 
-/// A client's request that waits.
+/// A request that is waiting for the used-id index.
 pub(crate) struct HeldRequest {
     request: Request,
     until: Nanos,
 }
 
-/// The sessions with such a request.
+/// The sessions that have a request waiting for the used-id index.
 #[derive(Debug, Default)]
 pub(crate) struct HeldSessions {
     indexes: Vec<usize>,
@@ -29,14 +31,14 @@ pub(crate) struct HeldSessions {
 }
 
 impl HeldSessions {
-    /// When the next look-up is due, if one is.
+    /// When to retry the lookups, if any request is held.
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
         (!self.indexes.is_empty()).then_some(self.retry_at)
     }
 }
 
 impl ClientSessions {
-    /// Keeps the session's present request, and reads no later one until it goes on.
+    /// Holds `request`, and pauses the session's later requests until it is released.
     pub(super) fn hold(&mut self, now: Nanos, index: usize, request: Request) {
         let is_batch = matches!(request, Request::Ledger(LedgerRequest::Batch(_)));
         let until = now.saturating_add(if is_batch { BATCH_HOLD_TIMEOUT } else { HOLD_TIMEOUT });
@@ -45,7 +47,7 @@ impl ClientSessions {
         self.work.held.retry_at = now.saturating_add(RETRY_INTERVAL);
     }
 
-    /// Looks the ids of held requests up again. Returns how many of these went on.
+    /// Retries the id lookups of held requests. Returns the number of requests released.
     pub(super) fn continue_held(&mut self, now: Nanos, out: Out<'_>) -> usize {
         if self.work.held.next_deadline().is_none_or(|due| now < due) {
             return 0;
@@ -76,7 +78,7 @@ impl ClientSessions {
         work
     }
 
-    /// Has the session's held request go on, if there is one.
+    /// Resumes processing of the session's held request, if any, with `ids` as the lookup result.
     pub(super) fn release_held(&mut self, now: Nanos, index: usize, ids: RequestIds, out: Out<'_>) {
         if let Some(HeldRequest { request, .. }) = self.clients[index].core.held.take() {
             self.handle_request(now, index, &Ok(request), ids, out);

@@ -1,5 +1,6 @@
-//! How a session begins: a connection is identified, its Logon is sent to the exchange, and the exchange
-//! answers by an event.
+//! Session logon. The gateway identifies the connection, sends a logon command to the exchange, and accepts
+//! the client's Logon only when the resulting event has committed. Going through the log orders competing
+//! logons at different gateways, and gives the new owner the session's sequence numbers.
 
 use crate::logon::duplicates::{DuplicateLogon, DuplicateLogons, refuse_duplicate};
 use crate::logon::identity::{PasswordCheck, PasswordVerdict, is_addressed_to};
@@ -13,23 +14,24 @@ use wire::command::{BeginNumbers, CancelOnDisconnect, ResetSeqNums, SequenceNumb
 use wire::keys::{LogonToken, TokenHash};
 use wire::{CommandBody, Nanos, NodeId};
 
-/// Time for the exchange to sequence a logon. Then the client is told that the exchange cannot be reached.
+/// How long to wait for the exchange to sequence a logon before rejecting it.
 pub(super) const LOGON_TIMEOUT: Nanos = Nanos(5_000_000_000);
 
-/// A connection that has sent bytes so recently is not half open. This counts only where a Logon needs no
-/// password: any program may have sent the second Logon, and the client that is connected is not to be disturbed.
+/// A connection that was active within this time is assumed alive, so an unauthenticated second Logon is
+/// rejected without probing. Anyone could have sent that Logon, and it should not disturb the connected
+/// client.
 const RECENTLY_ACTIVE: Nanos = Nanos(2_000_000_000);
 
-/// Another gateway that was received so recently is alive.
+/// Another gateway counts as alive for this long after its last heartbeat.
 const GATEWAY_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
-/// Connections without a session, and what decides whether they get one.
+/// Connections that are not yet bound to a session, and the state needed to admit them.
 pub(super) struct Logons {
     pub(super) pending: PendingLogons,
     pub(super) duplicates: DuplicateLogons,
     /// When each other gateway was last known to be alive.
     pub(super) live_gateways: BTreeMap<NodeId, Nanos>,
-    /// Why this gateway accepts no clients, if it does not.
+    /// The reason given to clients while this gateway is draining or shutting down.
     pub(super) closed_text: Option<&'static str>,
 }
 
@@ -47,7 +49,7 @@ impl Logons {
 impl ClientSessions {
     // -- identification -------------------------------------------------------------------------------------
 
-    /// Takes bytes of a connection without a session.
+    /// Handles bytes from a connection that is not yet bound to a session.
     pub(super) fn handle_logon_bytes(
         &mut self,
         now: Nanos,
@@ -77,7 +79,7 @@ impl ClientSessions {
         self.logons.pending.poll_password_check(now)
     }
 
-    /// Takes the result of a check.
+    /// Handles the result of a password check.
     pub fn handle_verdict(
         &mut self,
         now: Nanos,
@@ -97,7 +99,8 @@ impl ClientSessions {
         }
     }
 
-    /// Hands an identified connection to its session, unless that has another one.
+    /// Binds an identified connection to its session. If the session is already connected, treats the Logon
+    /// as a duplicate.
     fn handle_identified(
         &mut self,
         now: Nanos,
@@ -141,7 +144,8 @@ impl ClientSessions {
         self.process_outputs(now, index, out);
     }
 
-    /// Decides on a second connection of a session: it gets the session if the older one is closed or silent.
+    /// Resolves one duplicate Logon. The new connection gets the session if the old one has closed or did not
+    /// answer the probe in time.
     pub(super) fn decide_duplicate_logon(&mut self, now: Nanos, out: Out<'_>) -> usize {
         let decided = self.logons.duplicates.take_if(|duplicate| {
             let present = self.clients[duplicate.client].core.connection.as_ref();
@@ -182,8 +186,8 @@ impl ClientSessions {
 
     // -- the Logon ------------------------------------------------------------------------------------------
 
-    /// Sends a Logon to the exchange, or refuses it. `seq` is its MsgSeqNum (34); `resets` says whether it
-    /// resets both numbers.
+    /// Forwards a Logon to the exchange, or rejects it. `seq` is its MsgSeqNum (34), and `resets` says
+    /// whether it resets both sequence numbers.
     pub(super) fn request_logon(
         &mut self,
         now: Nanos,
@@ -194,7 +198,8 @@ impl ClientSessions {
     ) {
         let client = &mut self.clients[index];
         client.fix.reset_logon_seq = if resets { seq } else { 0 };
-        // The Logon may be a reset within the session. Events until it is sequenced are reported after it.
+        // The Logon may be an in-session reset, so pause delivery. Events that arrive before it is sequenced
+        // are reported afterwards.
         client.stop_reports();
         let logon = SessionLogon {
             session: client.core.id,
@@ -205,8 +210,8 @@ impl ClientSessions {
         };
         let obstacle = self.logon_obstacle(now, index, resets);
         let client = &mut self.clients[index];
-        // This gateway may know more than the log about the delivery. If the mark cannot be sent, some
-        // reports are sent again.
+        // Bring the log's delivery watermark up to date before the logon. This is best effort: if the
+        // watermark cannot be sent, some reports are repeated.
         if obstacle.is_none() && client.core.ownership.has_mark() {
             client.send_mark(now, &mut self.commands, out);
         }
@@ -221,7 +226,7 @@ impl ClientSessions {
         }
     }
 
-    /// Returns why a client cannot log on now, if it cannot.
+    /// Returns the rejection text if the client cannot log on now.
     fn logon_obstacle(&mut self, now: Nanos, index: usize, resets: bool) -> Option<String> {
         if self.clients[index].core.delivery.latest() >= self.config.max_report && !resets {
             return Some(super::logouts::NUMBERS_USED_UP.to_owned());
@@ -239,7 +244,8 @@ impl ClientSessions {
         } else if self.exchange.accounts.trusted_token(self.clients[index].core.id).is_some()
             && !self.is_trusted(index)
         {
-            // Its missed reports are those of all customers.
+            // Require the token, because a logon replays the session's missed reports, which cover all its
+            // customers.
             "this session acts for API keys: log on with the token that an operator has given to `lockstep trust`"
         } else if let Some(text) = self.clients[index].core.closed_text(now) {
             return Some(text);
@@ -257,8 +263,8 @@ impl ClientSessions {
         Some(text.to_owned())
     }
 
-    /// Whether the configuration of a session contradicts the log: its client would trade for another
-    /// participant. Each contradiction is logged once.
+    /// Whether the session's configuration contradicts the replicated log, so that its client would trade for
+    /// the wrong participant. Warns once about each contradiction.
     pub(super) fn contradicts_log(&mut self, index: usize) -> bool {
         let Some(cluster) = &self.config.cluster else { return false };
         let found = cluster
@@ -276,14 +282,16 @@ impl ClientSessions {
         client.core.config_mismatch.is_some()
     }
 
-    /// Sends logons as long as there is room for commands. One that waits too long is refused by its timer.
+    /// Sends queued logons while the command window has capacity. The session's timer rejects a logon that
+    /// waits too long.
     pub(super) fn send_queued_logons(&mut self, now: Nanos, out: Out<'_>) -> usize {
         let mut work = 0;
         while let Some(&index) = self.work.logons.first() {
             let client = &mut self.clients[index];
             if let Some(logon) = client.core.ownership.queued_logon {
                 let is_binary = client.is_binary();
-                // The numbers of its answers may be others after the logon.
+                // Record pending gateway rejections first, because the logon may change the session's
+                // sequence numbers.
                 if !self.record_answers(now, index, true, out) {
                     break;
                 }
@@ -317,7 +325,8 @@ impl ClientSessions {
                 client.core.ownership.queued_logon = None;
                 client.core.ownership.logons_in_flight += 1;
                 client.core.ownership.is_open_at_exchange = true;
-                // The logon replaces the former one. A logout after it would end the new session.
+                // This logon supersedes the previous one. Drop any queued logout, which would now end the new
+                // session.
                 client.core.ownership.queued_logout = None;
                 self.work.logouts.remove(&index);
             }
@@ -327,9 +336,9 @@ impl ClientSessions {
         work
     }
 
-    /// Asks the exchange to begin both numbers at 1 if a new day of the session has begun since they did. The
-    /// log shows when that was. A client that begins at 1 itself is accepted then; one that continues its
-    /// numbers keeps them.
+    /// Builds the command that asks the exchange to reset both sequence numbers if a new session day has
+    /// begun since their last reset, whose time is in the log. On a new day, a client that restarts at 1 is
+    /// accepted, and a client that continues its numbers keeps them.
     fn begin_numbers(&self, now: Nanos, index: usize, client_seq: u32) -> Option<BeginNumbers> {
         let client = &self.clients[index];
         let since = client.core.schedule.last_reset(now, self.exchange.day_began)?;
@@ -345,7 +354,7 @@ impl ClientSessions {
         Some(BeginNumbers { session: client.core.id, client_seq, since })
     }
 
-    /// Refuses a Logon that the exchange has not sequenced in time.
+    /// Rejects a Logon that the exchange has not sequenced in time.
     pub(super) fn give_up_logon(&mut self, now: Nanos, index: usize) {
         let client = &mut self.clients[index];
         if let Some(since) = client.core.ownership.logon_requested_at

@@ -1,4 +1,5 @@
-//! How a session ends: its connection is closed, its client is logged out, and the exchange is told.
+//! Ends sessions: logs the client out, closes the connection, and records the logout in the log, so that any
+//! gateway can resume the session.
 
 use crate::exchange::used_ids::RequestIds;
 use crate::session::core::PendingLogout;
@@ -18,7 +19,7 @@ const DRAINED: &str =
 /// Text (58) for the clients of a gateway that stops.
 const SHUTDOWN: &str = "the gateway is shutting down";
 
-/// Time for the answers to a client's requests before it is logged out.
+/// How long a pending logout waits for the responses to the client's outstanding requests.
 const ANSWER_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
 /// Why a client is logged out at [`wire::ReportSeq::LIMIT`].
@@ -26,7 +27,8 @@ pub(super) const NUMBERS_USED_UP: &str = "this session has used up its report nu
                                           and from rules 6 on they begin at 1";
 
 impl ClientSessions {
-    /// Logs a client out whose report numbers would soon overflow in the engines. They begin again only if it has all reports.
+    /// Logs a client out before its report numbers overflow in the engines. Waits until all reports are
+    /// delivered, because the numbers can only be reset then.
     #[inline]
     pub(super) fn enforce_report_limit(&mut self, now: Nanos, index: usize) {
         let delivery = &self.clients[index].core.delivery;
@@ -35,7 +37,8 @@ impl ClientSessions {
         }
     }
 
-    /// Logs a client out for a limit, once its requests are answered.
+    /// Schedules the logout of a client that has hit a limit. The logout waits for outstanding requests to be
+    /// answered.
     pub(super) fn begin_logout(&mut self, now: Nanos, index: usize, text: &'static str) {
         let core = &self.clients[index].core;
         if core.logout_deadline().is_none() && self.clients[index].is_logged_on() {
@@ -64,13 +67,13 @@ impl ClientSessions {
         }
     }
 
-    /// Closes the connection of a session. `why` is the reason of its FIX session.
+    /// Closes a session's connection and ends the session. `why` is the protocol layer's reason.
     pub(super) fn close(&mut self, now: Nanos, index: usize, why: DisconnectReason, out: Out<'_>) {
         if let Some(connection) = self.clients[index].core.connection_id() {
             self.clients.by_connection.remove(&connection);
             out(SessionOutput::Close(connection));
         }
-        // A client that answers the exchange's Logout has not chosen to leave.
+        // Only a Logout that the client initiated counts as requested, not a reply to the gateway's Logout.
         let reason =
             if why == DisconnectReason::PeerLogout { LogoutReason::Requested } else { LogoutReason::Gateway };
         self.end_session(now, index, reason, out);
@@ -84,7 +87,8 @@ impl ClientSessions {
         }
     }
 
-    /// The connection of a session is closed. The exchange is told if the session was open there.
+    /// Cleans up after a session's connection has closed, and queues a logout command if the exchange
+    /// considers the session open.
     fn end_session(&mut self, now: Nanos, index: usize, reason: LogoutReason, out: Out<'_>) {
         self.release_held(now, index, RequestIds::Unchecked, out);
         let client = &mut self.clients[index];
@@ -108,10 +112,11 @@ impl ClientSessions {
         self.send_queued_logouts(now, out);
     }
 
-    /// Sends logouts as long as there is room for commands.
+    /// Sends queued logouts while the command window has capacity.
     pub(super) fn send_queued_logouts(&mut self, now: Nanos, out: Out<'_>) {
         while let Some(&index) = self.work.logouts.first() {
-            // The logout counts refused requests as received. Even a client that logged out itself may not have read their answers.
+            // The logout command marks rejected requests as received, so record their rejections first. Even
+            // a client that logged out voluntarily may not have read them.
             if !self.record_answers(now, index, false, out) {
                 return;
             }
@@ -120,7 +125,8 @@ impl ClientSessions {
             if client.core.ownership.has_mark() && !client.send_mark(now, &mut self.commands, out) {
                 return;
             }
-            // Until its logon is sequenced, the gateway has the numbers of an earlier time.
+            // Send 0 unless this gateway owns the session: its sequence numbers are stale until its logon is
+            // sequenced.
             let next_in = if client.core.ownership.is_owned { client.fix.session.next_in() } else { 0 };
             let client_seq = u32::try_from(next_in).unwrap_or(u32::MAX);
             let logout = SessionLogout { session: client.core.id, client_seq, reason, reserved: [0; 7] };
@@ -157,7 +163,7 @@ impl ClientSessions {
             ),
         );
         self.process_outputs(now, index, out);
-        // The client's answer would come after all its other messages.
+        // Do not wait for the client's Logout reply, which would be queued after the rest of its flood.
         self.close_now(now, index, out);
     }
 
@@ -175,8 +181,8 @@ impl ClientSessions {
         self.close_now(now, index, out);
     }
 
-    /// Closes the connection of a client that got too many messages since the last committed delivery mark: a
-    /// gateway that takes the session over could not know how many.
+    /// Disconnects a client that has been sent too many messages since the last committed delivery watermark.
+    /// If it were sent more, a gateway that takes over could reuse sequence numbers.
     pub(super) fn close_unmarked(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let client = &mut self.clients[index];
         if client.core.connection.is_some() {
@@ -205,8 +211,8 @@ impl ClientSessions {
         }
     }
 
-    /// Drains this gateway, or ends that. A drained gateway accepts no clients, and logs out those that it
-    /// has once their requests are answered.
+    /// Starts or stops draining this gateway. A draining gateway rejects logons, and logs each client out
+    /// once its requests are answered.
     pub fn set_drained(&mut self, now: Nanos, is_drained: bool, out: Out<'_>) {
         if self.logons.closed_text.is_some() == is_drained || self.logons.closed_text == Some(SHUTDOWN) {
             return;
@@ -242,7 +248,7 @@ impl ClientSessions {
         self.clients.indexes().for_each(|index| self.set_pending_logout(now, index, text));
     }
 
-    /// Logs out the clients with a pending logout whose requests are answered, or whose time is over.
+    /// Carries out each pending logout whose client has no unanswered requests, or whose deadline has passed.
     pub(super) fn log_out_answered(&mut self, now: Nanos, out: Out<'_>) -> usize {
         let is_due = |index: &usize| {
             let client = &self.clients[*index];

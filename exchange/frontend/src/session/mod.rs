@@ -1,20 +1,23 @@
-//! All clients' sessions of a gateway: what their connections and the exchange do goes in, commands and
-//! messages come out.
+//! All client sessions of a gateway, as one state machine.
 //!
-//! | file | job |
+//! The inputs are connection events, committed exchange events and the time. The outputs are commands for the
+//! sequencer and messages for clients. Each client's requests are forwarded in order, and its reports are
+//! delivered in order. The module does no I/O, so the simulator runs the same code.
+//!
+//! | module | responsibility |
 //! |---|---|
-//! | `client`, `core` | one session, and its part that knows no protocol |
-//! | `fix`, `binary` | its parts in the two protocols, and what a client sends in each |
-//! | `requests` | requests go to the exchange, or are refused |
-//! | `events` | what the exchange answers: events become reports |
-//! | `logons`, `logouts` | how a session begins and ends |
-//! | `directory`, `work` | how sessions are found; which have something to do |
-//! | `created` | sessions that the log has, and the configuration does not |
-//! | `delivery` | which reports a client has got, and which it has missed |
-//! | `held` | requests that wait for the index of used ids |
-//! | `quotas` | how much a client may ask for |
-//! | `customers` | the same for those whose requests a trusted session sends |
-//! | `subscriptions` | clients that are told of trading phases |
+//! | `client`, `core` | one session, and its protocol-independent state |
+//! | `fix`, `binary` | protocol-specific state and inbound messages |
+//! | `requests` | forwards or rejects requests |
+//! | `events` | turns committed events into reports |
+//! | `logons`, `logouts` | starts and ends sessions |
+//! | `directory`, `work` | session lookup; work queues and timers |
+//! | `created` | sessions that operators create at run time |
+//! | `delivery` | tracks delivered and missed reports |
+//! | `held` | requests waiting for the used-id index |
+//! | `quotas` | rate and in-flight limits per session |
+//! | `customers` | limits per customer of a trusted session |
+//! | `subscriptions` | subscriptions to trading phase changes |
 
 mod binary;
 mod client;
@@ -59,31 +62,31 @@ use work::WorkQueues;
 /// A client that may log on.
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
-    /// The number of its session.
+    /// The client's session id.
     pub session: SessionId,
-    /// Its CompID.
+    /// The client's CompID.
     pub comp_id: String,
-    /// Its version of FIX.
+    /// The FIX version that the client uses.
     pub version: Version,
-    /// How much it may ask for.
+    /// The client's rate and in-flight limits.
     pub limits: SessionLimits,
-    /// What becomes of its orders when it is gone. Its Logon may say otherwise.
+    /// The default cancel-on-disconnect policy. A Logon may override it.
     pub cancel_on_disconnect: CancelOnDisconnect,
-    /// When it may be logged on, and when its numbers begin at 1.
+    /// When the client may be logged on, and when its sequence numbers reset.
     pub schedule: SessionSchedule,
 }
 
 /// The configuration of a gateway's sessions.
 #[derive(Clone, Debug)]
 pub struct SessionsConfig {
-    /// The number of the gateway.
+    /// This gateway's node id.
     pub gateway: NodeId,
     /// The exchange's CompID.
     pub comp_id: String,
     /// The clients that may log on.
     pub clients: Vec<ClientConfig>,
-    /// The cluster's configuration, with the sessions in the same order as `clients`. A session is refused if
-    /// the log contradicts it.
+    /// The cluster's configuration, with the sessions in the same order as `clients`. A session cannot log on
+    /// if its configuration contradicts the log.
     pub cluster: Option<Arc<Configuration>>,
     /// The smallest and the largest HeartBtInt (108), in seconds.
     pub heartbeat_limits_secs: (u64, u64),
@@ -93,9 +96,10 @@ pub struct SessionsConfig {
     pub resend_messages: usize,
     /// Bytes that each session keeps for resends.
     pub resend_bytes: usize,
-    /// Commands that may be on their way to the sequencer.
+    /// The maximum number of commands in flight to the sequencer.
     pub in_flight_limit: u64,
-    /// The report numbers of a session begin again after this one; see [`ReportSeq::LIMIT`].
+    /// The report number at which a session must log on again to reset its numbering; see
+    /// [`ReportSeq::LIMIT`].
     pub max_report: ReportSeq,
     /// Whether batches of the binary protocol ask for compact events.
     pub compact_events: bool,
@@ -103,7 +107,7 @@ pub struct SessionsConfig {
 
 /// The sessions of all clients.
 pub struct ClientSessions {
-    /// Without its clients: for those that are added later.
+    /// The settings, kept for sessions that are added later. Its `clients` list is empty.
     config: SessionsConfig,
     pub(crate) commands: CommandSender,
     exchange: ExchangeView,
@@ -115,12 +119,13 @@ pub struct ClientSessions {
     subscriptions: PhaseSubscriptions,
     used_ids: UsedIds,
     shed: ShedOrders,
-    /// Number of reports that the gateway made by itself.
+    /// The number of reports that the gateway has generated itself. Used to give each a unique id.
     own_reports: u64,
 }
 
 impl ClientSessions {
-    /// Begins without an incarnation: events are taken, and clients are refused.
+    /// Creates the sessions. Until the gateway is assigned an incarnation, they process events but reject
+    /// logons.
     #[must_use]
     pub fn new(config: &SessionsConfig) -> Self {
         let mut sessions = Self {
@@ -144,7 +149,7 @@ impl ClientSessions {
         sessions
     }
 
-    /// Looks the ids of requests up in this index.
+    /// Sets the index in which request ids are looked up.
     pub(crate) fn set_used_ids(&mut self, index: Box<dyn UsedIdIndex>) {
         self.used_ids = UsedIds::new(index);
     }
@@ -167,13 +172,13 @@ impl ClientSessions {
         self.exchange.is_open
     }
 
-    /// The commands in flight.
+    /// The admission control state, which tracks the commands in flight.
     #[must_use]
     pub fn admission(&self) -> &Admission {
         &self.commands.admission
     }
 
-    /// Requests of clients without an answer.
+    /// The number of client requests that await a response.
     #[must_use]
     pub fn unanswered(&self) -> usize {
         self.quotas.unanswered()
@@ -185,19 +190,19 @@ impl ClientSessions {
         self.clients.logged_on
     }
 
-    /// Whether new orders and replaces are refused since engines differ.
+    /// Whether new orders and replaces are being rejected because the engines have diverged.
     #[must_use]
     pub fn is_halted(&self) -> bool {
         self.exchange.is_halted
     }
 
-    /// New orders that were refused since the exchange was overloaded or halted.
+    /// Counts of the new orders rejected because the exchange was overloaded or halted.
     #[must_use]
     pub fn shed(&self) -> &ShedOrders {
         &self.shed
     }
 
-    /// The last event that was taken.
+    /// The number of the last event handled.
     #[must_use]
     pub fn last_event(&self) -> Outbound {
         self.exchange.last_event
@@ -205,25 +210,25 @@ impl ClientSessions {
 
     // -- the state of the exchange, as the link reports it --------------------------------------------------
 
-    /// The commands up to this one were answered.
+    /// Releases the in-flight quota of all commands up to number `upto`, which have been answered.
     pub fn handle_answered(&mut self, upto: u64) {
         self.quotas.handle_answered(upto);
         self.customers.handle_answered(upto);
     }
 
-    /// Another gateway has reported that it is alive.
+    /// Records a heartbeat from another gateway.
     pub fn handle_gateway_alive(&mut self, now: Nanos, gateway: NodeId) {
         self.logons.live_gateways.insert(gateway, now);
     }
 
-    /// Halts trading while engines differ and it is not known which one is wrong, or ends the halt.
+    /// Halts or resumes trading. Trading halts when the engines diverge, until the faulty one is identified.
     pub fn set_halted(&mut self, is_halted: bool) {
         self.exchange.is_halted = is_halted;
     }
 
     // -- clients --------------------------------------------------------------------------------------------
 
-    /// Takes an event of a client's connection.
+    /// Handles an event on a client connection.
     pub fn handle_client(
         &mut self,
         now: Nanos,
@@ -259,8 +264,8 @@ impl ClientSessions {
 
     // -- time -----------------------------------------------------------------------------------------------
 
-    /// Does what is due: timers, queued outputs, and commands that could not be sent before. Returns how much
-    /// was done.
+    /// Runs expired timers, flushes queued output and retries commands that could not be sent. Returns the
+    /// number of work items done.
     pub fn handle_time(&mut self, now: Nanos, out: Out<'_>) -> usize {
         let mut work = self.continue_held(now, out) + self.continue_resends(now, out);
         while let Some(index) = self.work.next_with_outputs() {
@@ -286,7 +291,8 @@ impl ClientSessions {
         work + self.fetch_missing_events(out)
     }
 
-    /// Fetches missing events. Those of a client that does not read wait until it does.
+    /// Issues the queued fetches of missed events. A fetch stays queued while sending to its client is
+    /// blocked.
     fn fetch_missing_events(&mut self, out: Out<'_>) -> usize {
         let clients = &self.clients;
         let is_readable = |(reports, _): &mut (ReportRange, Outbound)| {

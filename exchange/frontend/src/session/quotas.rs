@@ -1,5 +1,7 @@
-//! What each session may ask for: messages a second, requests without an answer, lists of open orders. Time
-//! is an input.
+//! Per-session limits on the message rate, on requests in flight, and on mass status requests.
+//!
+//! Above the soft rate limit, requests are rejected, but cancels still pass because they reduce risk. Above
+//! the hard limit, the client is logged out. The caller supplies the time.
 
 use crate::fix::requests::{LedgerRequest, PossResendRequest, Refusal, Request};
 use node::TokenBucket;
@@ -8,15 +10,15 @@ use std::collections::VecDeque;
 use std::fmt;
 use wire::Nanos;
 
-/// Messages that a request for all orders counts as: the exchange looks at every order of the session.
+/// A mass request counts as this many messages, because the exchange scans every order of the session.
 const MASS_REQUEST_WEIGHT: u32 = 50;
-/// Bytes that count as a message even if they hold none.
+/// Input counts as at least one message per this many bytes, even if it contains no valid message.
 const BYTES_PER_MESSAGE: u64 = 512;
-/// Time after which a session may log on again that was logged out for too many messages. Each return costs
-/// the exchange two commands.
+/// How long a session must wait to log on again after exceeding its hard limit. Each reconnect costs the
+/// exchange two commands.
 const LOCKOUT: Nanos = Nanos::SECOND;
 
-/// Why a request is refused. Each variant has the limit.
+/// The quota that a request has exceeded. Each variant carries the configured limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum QuotaExceeded {
     /// Too many messages a second.
@@ -54,7 +56,7 @@ impl fmt::Display for QuotaExceeded {
 pub(crate) struct Quotas {
     sessions: Vec<SessionQuota>,
     unanswered: UnansweredRequests,
-    /// The last request of each session for all its open orders, by the command's number.
+    /// For each session, the command number of its latest mass status request.
     order_lists: Vec<u64>,
     /// The last command that was answered.
     answered: u64,
@@ -72,7 +74,7 @@ impl Quotas {
         self.sessions[client].limits
     }
 
-    /// Counts operations on the ledger, and returns why they are refused if they are.
+    /// Charges `count` ledger operations to the quota. Returns the exceeded limit, if any.
     pub(crate) fn check_operations(
         &mut self,
         now: Nanos,
@@ -83,8 +85,8 @@ impl Quotas {
         quota.count_request(now, count, false).or_else(|| quota.check_in_flight(self.unanswered.of(client)))
     }
 
-    /// Counts an application message, and returns why it is refused if it is. Cancels pass, since they reduce
-    /// risk. So do invalid messages, which have their answer already.
+    /// Charges an application message to the quota. Returns the exceeded limit, if any. Cancels always pass,
+    /// because they reduce risk. So do invalid messages, which are rejected anyway.
     pub(crate) fn check(
         &mut self,
         now: Nanos,
@@ -125,7 +127,7 @@ impl Quotas {
         }
     }
 
-    /// A request was sent as the command of this number. `lists_orders`: it asks for all open orders.
+    /// Records that a request was sent as command `number`. `lists_orders` is true for a mass status request.
     pub(crate) fn handle_sent(&mut self, number: u64, client: usize, lists_orders: bool) {
         self.unanswered.add(number, client);
         if lists_orders {
@@ -133,19 +135,19 @@ impl Quotas {
         }
     }
 
-    /// A list of this many open orders begins.
+    /// Charges the session for a mass status response that lists `orders` open orders.
     pub(crate) fn handle_order_list(&mut self, now: Nanos, client: usize, orders: u32) {
         self.sessions[client].handle_order_list(now, orders);
     }
 
-    /// The commands up to this one were answered.
+    /// Releases the in-flight quota of all commands up to number `upto`, which have been answered.
     pub(crate) fn handle_answered(&mut self, upto: u64) {
         self.unanswered.remove_upto(upto);
         self.answered = upto;
     }
 
-    /// Counts received bytes; `messages` is the number of messages since the first connection. Returns the
-    /// hard limit, in messages a second, if the session is beyond it and is to be logged out.
+    /// Charges received input against the hard limit. `messages` is the session's running total, and `bytes`
+    /// is the size of this read. If the client must be logged out, returns the limit in messages per second.
     pub(crate) fn count_received(
         &mut self,
         now: Nanos,
@@ -161,12 +163,12 @@ impl Quotas {
         self.sessions[client].is_locked_out(now)
     }
 
-    /// Requests of a session without an answer.
+    /// The number of unanswered requests of one session.
     pub(crate) fn unanswered_of(&self, client: usize) -> u32 {
         self.unanswered.of(client)
     }
 
-    /// Requests of all sessions without an answer.
+    /// The number of unanswered requests across all sessions.
     pub(crate) fn unanswered(&self) -> usize {
         self.unanswered.len()
     }
@@ -178,11 +180,12 @@ struct SessionQuota {
     limits: SessionLimits,
     requests: TokenBucket,
     messages: TokenBucket,
-    /// Messages since the first connection.
+    /// The total number of messages received, across all connections.
     received: u64,
-    /// Weight of requests beyond one message each, which the hard limit still has to count.
+    /// The weight that requests had beyond one message each, and that is not yet charged against the hard
+    /// limit.
     extra_weight: u64,
-    /// The last list of open orders is sent by then.
+    /// Further mass status requests are rejected until this time.
     listing_until: Nanos,
     locked_out_until: Nanos,
 }
@@ -201,27 +204,30 @@ impl SessionQuota {
         }
     }
 
-    /// Counts an application message. One that always passes counts too.
+    /// Charges an application message against the soft rate limit. With `always_passes`, the message is
+    /// charged but never rejected.
     fn count_request(&mut self, now: Nanos, weight: u32, always_passes: bool) -> Option<QuotaExceeded> {
-        // A single request never exceeds a low limit by its weight alone.
+        // Cap the weight, so that a single heavy request can still pass under a low limit.
         let weight = u64::from(weight.min(self.limits.rate));
         self.extra_weight += weight - 1;
         let is_within = self.requests.take(now, weight);
         (!is_within && !always_passes).then_some(QuotaExceeded::Rate(self.limits.rate))
     }
 
-    /// Sending the list takes its time by the limit.
+    /// Blocks further mass status requests for as long as `orders` messages would take at the session's rate
+    /// limit.
     fn handle_order_list(&mut self, now: Nanos, orders: u32) {
         let takes = u64::from(orders) * Nanos::SECOND.0 / u64::from(self.limits.rate);
         self.listing_until = now.saturating_add(Nanos(takes));
     }
 
-    /// Whether open orders may be asked for: one list at a time.
+    /// Allows one mass status request at a time. `is_awaited` means that the previous one is still
+    /// unanswered.
     fn check_order_list(&self, now: Nanos, is_awaited: bool) -> Option<QuotaExceeded> {
         (is_awaited || now < self.listing_until).then_some(QuotaExceeded::OrderList(self.limits.rate))
     }
 
-    /// Whether a new order may follow this many requests without an answer.
+    /// Returns the exceeded limit if the session already has its maximum of unanswered requests.
     fn check_in_flight(&self, in_flight: u32) -> Option<QuotaExceeded> {
         let limit = self.limits.in_flight;
         (in_flight >= limit).then_some(QuotaExceeded::InFlight(limit))
@@ -242,7 +248,7 @@ impl SessionQuota {
     }
 }
 
-/// The clients' requests without an answer, in the order of their commands.
+/// The unanswered client requests, ordered by command number.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct UnansweredRequests {
     requests: VecDeque<UnansweredRequest>,
@@ -252,13 +258,13 @@ struct UnansweredRequests {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct UnansweredRequest {
-    /// The number of its command.
+    /// The number of the command that carries the request.
     number: u64,
     client: u32,
 }
 
 impl UnansweredRequests {
-    /// Adds a request. No earlier one has a higher number.
+    /// Adds a request. Command numbers must not decrease from one call to the next.
     fn add(&mut self, number: u64, client: usize) {
         if self.counts.len() <= client {
             self.counts.resize(client + 1, 0);

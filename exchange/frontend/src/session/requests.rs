@@ -1,5 +1,13 @@
-//! What clients send in any protocol: each request goes to the exchange, or is refused here. A new order passes
-//! [`ClientSessions::handle_bytes`], its codec, [`ClientSessions::handle_request`] and [`CommandSender::send`].
+//! Decides whether each client request, in either protocol, is forwarded to the exchange or rejected by the
+//! gateway.
+//!
+//! A new order passes through [`ClientSessions::handle_bytes`], its codec, the used-id lookup,
+//! [`ClientSessions::handle_request`] and [`CommandSender::send`].
+//!
+//! Under overload, during a halt or above a quota, the gateway rejects new orders itself but still forwards
+//! cancels, so clients can reduce their risk. The gateway stores no orders. If a rejection could be mistaken
+//! for the status of a live order, the gateway lets the engine respond, or rejects without stating an order
+//! status.
 //!
 //! [`CommandSender::send`]: frontend::CommandSender::send
 
@@ -20,36 +28,41 @@ use wire::command::{MOST_UNMARKED, NewOrder};
 use wire::extension::Extended;
 use wire::{Attachments, Nanos};
 
-/// Text (58) for a new order or a replace while engines differ.
+/// Text (58) for rejecting a new order or a replace while the engines have diverged.
 pub const HALTED_TEXT: &str = "trading is halted: the engines disagree, and it is being decided which one is right; cancels still work, \
                           try again later";
 
-/// The same for a command, which has room for a short text only.
+/// A shorter form of `HALTED_TEXT` that fits into a command.
 const HALTED_COMMAND_TEXT: &str =
     "trading is halted while the engines disagree; cancels still work, try again later";
 
-/// Text (58) for a request to the ledger while engines differ.
+/// Text (58) for rejecting a ledger request while the engines have diverged.
 const LEDGER_HALTED: &str =
     "transfers are paused while two engines disagree: nothing was done, send it again later";
 
 /// Text (58) for a request to the ledger while the exchange is overloaded.
 const LEDGER_BUSY: &str = "the exchange is too busy for transfers: nothing was done, send it again later";
 
-/// Text (58) for a mass quote while the exchange is overloaded, or engines differ.
+/// Text (58) for rejecting a mass quote while the exchange is overloaded or the engines have diverged.
 const QUOTES_BUSY: &str = "the exchange takes no quotes now: the earlier ones stand, and can be cancelled";
 
-/// Bytes that are kept of a client during a pending logout.
+/// The maximum bytes of a client's input to set aside while its logout is pending.
 const MAX_UNPROCESSED_BYTES: usize = 1 << 20;
-/// From so many bytes on, the index loads the places of their ids together. One by one, that would be a sixth of a rejection's time.
+/// For reads of at least this size, prefetch the index slots of all request ids together. Loading them one by
+/// one would take a sixth of the time spent on a rejection.
 const MANY_REQUESTS_BYTES: usize = 2 << 10;
-/// A client is read while so many messages can be sent before a delivery mark must be committed.
+/// Backpressure threshold. After a failover, the new gateway skips `MOST_UNMARKED` sequence numbers to avoid
+/// reusing any. Stop reading from a FIX client when fewer than this many remain; committing a delivery
+/// watermark replenishes them.
 const ROOM_FOR_ANSWERS: usize = MOST_UNMARKED as usize / 4;
-/// While its requests wait for the index of ids, a client is read at this interval, which shows that it is alive.
+/// While a client's request waits for the used-id index, its socket is still read at this interval, so that
+/// the client does not appear dead.
 const HELD_READ_INTERVAL: Nanos = Nanos::from_millis(100);
 
 impl ClientSessions {
-    /// Whether more of a client's bytes can be taken. Rejections in FIX must reach the log, so a client whose rejections are far ahead of
-    /// it has to wait. Otherwise it would lose its connection.
+    /// Whether the gateway should read more from this connection. FIX rejections must be recorded in the log,
+    /// so reading pauses when they run too far ahead of it. Without this backpressure, the client would be
+    /// disconnected.
     pub fn may_read(&mut self, now: Nanos, connection: ConnectionId) -> bool {
         let Some(&index) = self.clients.by_connection.get(&connection) else { return true };
         let (client, admission) = (&mut self.clients[index], &self.commands.admission);
@@ -57,7 +70,8 @@ impl ClientSessions {
             return true;
         }
         if !client.may_send(ROOM_FOR_ANSWERS, admission.committed()) {
-            // Its mark may have found no room among the commands, and no request will try again.
+            // The delivery watermark may not have been sent because the command window was full. With reading
+            // paused, no request will trigger a retry, so schedule one here.
             if !matches!(admission.pressure(), Pressure::Full(_))
                 && client.core.marks.is_due(client.mark(), admission.committed())
             {
@@ -71,7 +85,7 @@ impl ClientSessions {
         !(is_held || admission.overload().is_some() && client.has_many_unrecorded())
     }
 
-    /// Takes bytes of a client that has a session.
+    /// Handles bytes from a connection that is bound to a session.
     pub(super) fn handle_bytes(&mut self, now: Nanos, index: usize, bytes: &[u8], out: Out<'_>) {
         let client = &mut self.clients[index];
         if let Some(connection) = &mut client.core.connection {
@@ -90,10 +104,11 @@ impl ClientSessions {
         self.enforce_hard_limit(now, index, bytes.len(), out);
     }
 
-    /// Handles what a client has sent, and sends what waits for it.
+    /// Processes a client's buffered input and sends its pending output.
     pub(super) fn process_outputs(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         self.send_refused_upto(now, index, out);
-        // Under overload the client's cancels would take the last room for commands.
+        // Under overload, send the delivery watermark first. Otherwise the client's cancels could fill the
+        // rest of the command window.
         if self.commands.admission.overload().is_some() {
             self.send_due_mark(now, index, out);
         }
@@ -123,7 +138,8 @@ impl ClientSessions {
         }
     }
 
-    /// Handles a request once the index has answered for its ids.
+    /// Looks up the request's ids in the used-id index, then handles the request. Holds it if the lookup has
+    /// to wait.
     #[inline(always)]
     pub(super) fn check_ids(&mut self, now: Nanos, index: usize, request: Request, out: Out<'_>) {
         let (exchange, attached) = (&self.exchange, &mut self.clients[index].core.attached);
@@ -133,7 +149,7 @@ impl ClientSessions {
         }
     }
 
-    /// Sends a request to the exchange, or refuses it.
+    /// Charges a request to its quota, then forwards it to the exchange or rejects it.
     pub(super) fn handle_request(
         &mut self,
         now: Nanos,
@@ -165,7 +181,8 @@ impl ClientSessions {
                 return;
             }
             self.send_deferred(now, index, out);
-            // If some do not fit, there is no room for this request either.
+            // Earlier rejections must reach the log before this request. The result can be ignored: if the
+            // command window is too full for them, it is too full for this request as well.
             self.record_answers(now, index, false, out);
         }
         let numbered = self.commands.admission.numbered();
@@ -187,7 +204,7 @@ impl ClientSessions {
         }
     }
 
-    /// Why a request that adds risk is refused now, if it is.
+    /// Returns the rejection text if the request adds risk and the exchange is halted or overloaded.
     #[inline]
     fn unavailable_text(&self, request: &Request) -> Option<&'static str> {
         let (is_halted, overload) = (self.exchange.is_halted, self.commands.admission.overload());
@@ -203,8 +220,8 @@ impl ClientSessions {
         }
     }
 
-    /// Sends a new order to the exchange. An overload of the exchange is a reason to refuse it before the
-    /// client's own quota is.
+    /// Forwards or rejects a new order. If the exchange is unavailable and the client is also over quota, the
+    /// rejection cites the exchange.
     fn handle_new_order(
         &mut self,
         now: Nanos,
@@ -239,7 +256,8 @@ impl ClientSessions {
             }
             return self.refuse_order(now, index, &refused);
         }
-        // A report under this ClOrdID must show the order that has it, which only the engine knows.
+        // The ClOrdID belongs to an earlier order. An execution report with that id must show the earlier
+        // order's state, which only the engine knows, so let the engine reject if possible.
         let has_room = !matches!(self.commands.admission.pressure(), Pressure::Full(_));
         if is_within_quota && has_room && self.exchange.instruments.rules.has_attachments() {
             if !is_invalid {
@@ -252,7 +270,8 @@ impl ClientSessions {
         }
     }
 
-    /// Sends any other request to the exchange as far as it accepts requests now, or answers it here.
+    /// Handles any request other than a plain new order: forwards it if the exchange can accept it, or
+    /// responds locally.
     fn forward(&mut self, now: Nanos, index: usize, request: Request, ids: RequestIds, out: Out<'_>) {
         if let Some(text) = self.unavailable_text(&request) {
             return self.clients[index].refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
@@ -260,7 +279,8 @@ impl ClientSessions {
         let is_full = matches!(self.commands.admission.pressure(), Pressure::Full(_));
         let (commands, client) = (&mut self.commands, &mut self.clients[index]);
         match request {
-            // Engines with older rules cannot refuse it for the gateway.
+            // Under older rules versions, a command cannot ask the engine to reject it, so reject the replace
+            // here.
             Request::Replace(replace)
                 if self.exchange.is_halted && !self.exchange.instruments.rules.commands_have_extensions() =>
             {
@@ -281,7 +301,7 @@ impl ClientSessions {
                 };
                 client.refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
             }
-            // The engine refuses it, and reports how the order stands.
+            // Ask the engine to reject the replace, so that the rejection shows the order's current status.
             Request::Replace(body)
             | Request::PossResend(PossResendRequest::Replace(Extended { body, .. }))
                 if self.exchange.is_halted =>
@@ -289,7 +309,8 @@ impl ClientSessions {
                 let refused = requests::refuse(body, RefusalReason::Temporary, HALTED_COMMAND_TEXT);
                 commands.send(now, &refused, out);
             }
-            // No new order is accepted now; but this one may have come before, and be live.
+            // We are halted or overloaded, but this PossResend may duplicate a live order. A rejection would
+            // suggest that order is dead, so request its status instead.
             Request::PossResend(PossResendRequest::New(order))
                 if self.exchange.is_halted || commands.admission.overload().is_some() =>
             {

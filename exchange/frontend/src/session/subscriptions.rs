@@ -1,12 +1,12 @@
-//! Which clients are told when an instrument changes its trading phase: those that subscribed with a
-//! TradingSessionStatusRequest (g) or a PhaseSubscription.
+//! Subscriptions to trading phase changes, made with a TradingSessionStatusRequest (g) in FIX or a
+//! PhaseSubscription in the binary protocol.
 
 use crate::fix::requests::{InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic};
 use std::collections::BTreeMap;
 use wire::{ClOrdId, InstrumentId};
 
-/// The subscriptions by client, then by instrument or [`InstrumentId::ALL`], with the request (TradSesReqID
-/// (335)) that updates name. The instruments bound their number.
+/// Maps each client and instrument (or [`InstrumentId::ALL`]) to the TradSesReqID (335) that updates echo. A
+/// client has at most one entry per instrument, which bounds the size.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PhaseSubscriptions {
     by_client: BTreeMap<usize, BTreeMap<InstrumentId, ClOrdId>>,
@@ -26,7 +26,7 @@ impl PhaseSubscriptions {
             SubscriptionType::Subscribe => {
                 self.by_client.entry(client).or_default().insert(instrument, request.id);
             }
-            // To unsubscribe from all includes the subscriptions to single instruments.
+            // Unsubscribing from all instruments also removes the subscriptions to individual ones.
             SubscriptionType::Unsubscribe if instrument == InstrumentId::ALL => self.remove_client(client),
             SubscriptionType::Unsubscribe => {
                 if let Some(subscriptions) = self.by_client.get_mut(&client) {
@@ -36,7 +36,7 @@ impl PhaseSubscriptions {
         }
     }
 
-    /// Begins or ends a subscription without an id.
+    /// Subscribes the client to all instruments, without a request id, or unsubscribes it.
     pub(crate) fn set_for_all(&mut self, client: usize, subscribes: bool) {
         self.remove_client(client);
         if subscribes {
@@ -48,8 +48,8 @@ impl PhaseSubscriptions {
         self.by_client.remove(&client);
     }
 
-    /// The clients that are told of an instrument, each with its request. One for the single instrument goes
-    /// before one for all.
+    /// Returns the clients subscribed to `instrument`, each with its request id. A subscription to that
+    /// specific instrument takes precedence over one to all instruments.
     pub(crate) fn subscribers(&self, instrument: InstrumentId) -> Vec<(usize, ClOrdId)> {
         let subscribers = self.by_client.iter().filter_map(|(client, subscriptions)| {
             let request = subscriptions.get(&instrument).or_else(|| subscriptions.get(&InstrumentId::ALL))?;

@@ -1,4 +1,4 @@
-//! Which sessions have something to do, and when.
+//! Work queues and timers, so that a duty cycle visits only the sessions that have something to do.
 
 use crate::exchange::used_ids::RequestIds;
 use crate::session::held::HeldSessions;
@@ -8,33 +8,34 @@ use std::collections::{BTreeSet, BinaryHeap};
 use wire::command::CancelOrder;
 use wire::{AttachmentBuffer, Nanos, Outbound};
 
-/// A session's places in the queues that it enters with every message.
+/// Records whether a session is already in the output queue and the timer heap, so that not every message
+/// adds an entry.
 #[derive(Clone, Copy, Default)]
 struct Places {
     has_outputs: bool,
     timer: Option<Nanos>,
 }
 
-/// Sessions go by their indexes.
+/// The pending work of all sessions, which are identified by index.
 #[derive(Default)]
 pub(super) struct WorkQueues {
     places: Vec<Places>,
     outputs: Vec<usize>,
     timers: BinaryHeap<Reverse<(Nanos, usize)>>,
-    /// They continue a resend in the next cycle.
+    /// Sessions that continue a resend in the next duty cycle.
     pub(super) resends: BTreeSet<usize>,
-    /// They have a logon that could not be sent yet.
+    /// Sessions with a logon command waiting to be sent.
     pub(super) logons: BTreeSet<usize>,
-    /// The same for a logout.
+    /// Sessions with a logout command waiting to be sent.
     pub(super) logouts: BTreeSet<usize>,
-    /// They are logged out once their requests are answered.
+    /// Sessions to log out once their requests are answered.
     pub(super) pending_logouts: BTreeSet<usize>,
-    /// They have possible duplicates about which the engine is to be asked.
+    /// Sessions with PossDup requests whose outcome must be queried from the engine.
     pub(super) poss_dups: BTreeSet<usize>,
     pub(super) held: HeldSessions,
-    /// Cancels of the session whose bytes are being handled. Empty at any other time.
+    /// The deferred cancels of the session whose input is being processed. Empty at all other times.
     pub(super) deferred: Vec<(CancelOrder, RequestIds, AttachmentBuffer)>,
-    /// Events that clients have missed and that are to be fetched, each with the last event of the log at that time.
+    /// Ranges of missed events to fetch, each with the number of the latest event when the gap was found.
     pub(super) missing_events: Vec<(ReportRange, Outbound)>,
 }
 
@@ -43,7 +44,7 @@ impl WorkQueues {
         self.places.push(Places::default());
     }
 
-    /// Has the session's outputs processed in this cycle.
+    /// Schedules the session's output for processing in this duty cycle.
     pub(super) fn enqueue(&mut self, index: usize) {
         if !std::mem::replace(&mut self.places[index].has_outputs, true) {
             self.outputs.push(index);
@@ -54,7 +55,8 @@ impl WorkQueues {
         self.outputs.pop().inspect(|index| self.places[*index].has_outputs = false)
     }
 
-    /// Sets the session's timer unless it fires earlier. One that fires too early only sets itself again, so messages need not move it.
+    /// Sets the session's timer, unless it is already due earlier. A timer that fires early is simply
+    /// re-armed, which avoids a heap update for every message.
     pub(super) fn set_timer(&mut self, index: usize, due: Nanos) {
         let timer = &mut self.places[index].timer;
         if timer.is_none_or(|set| due < set) {
@@ -69,7 +71,7 @@ impl WorkQueues {
             && due <= now
         {
             self.timers.pop();
-            // Otherwise it was set to an earlier time since, which is in the heap too.
+            // Skip stale heap entries, which remain when a timer is moved to an earlier time.
             if self.places[index].timer.take_if(|set| *set == due).is_some() {
                 return Some(index);
             }
@@ -81,7 +83,7 @@ impl WorkQueues {
         self.timers.peek().map(|Reverse((due, _))| *due).into_iter().chain(self.held.next_deadline()).min()
     }
 
-    /// Whether nothing waits but for a time.
+    /// Whether no work is pending, apart from timers and held requests.
     pub(super) fn is_empty(&self) -> bool {
         let sets = [&self.resends, &self.logons, &self.logouts, &self.pending_logouts, &self.poss_dups];
         self.outputs.is_empty() && self.missing_events.is_empty() && sets.iter().all(|set| set.is_empty())

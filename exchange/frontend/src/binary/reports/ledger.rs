@@ -1,4 +1,5 @@
-//! LedgerResults and HoldEnded. A client sees the balances of its own accounts only.
+//! Encodes ledger events as LedgerResults and HoldEnded messages. A client sees only the balances of its own
+//! accounts.
 
 use super::text;
 use crate::binary::connection::BinaryConnection;
@@ -9,7 +10,8 @@ use wire::event::{EventHeader, RejectReason};
 use wire::terms::{HoldAction, TransferMode};
 use wire::{AccountId, CurrencyId, Event, EventData, Money, Nanos, Outbound, Seq};
 
-/// Sends the report of a ledger's event. Returns false for an event that has none here.
+/// Sends the report for a ledger event. Returns false if the event is neither a batch result nor a resolved
+/// hold.
 #[inline]
 pub(super) fn report(
     connection: &mut BinaryConnection,
@@ -48,7 +50,7 @@ pub(super) fn report(
     true
 }
 
-/// Sends the results in a compact event.
+/// Sends a result for each transfer in a compact event.
 pub(super) fn report_transfers(
     connection: &mut BinaryConnection,
     now: Nanos,

@@ -1,4 +1,5 @@
-//! ReferenceData, Markets and PhaseChange. The gateway sends them by itself; they have no place in the log.
+//! Encodes ReferenceData, Markets and PhaseChange messages. The gateway builds them from its own reference
+//! data, and they are not recorded in the log.
 
 use crate::binary::connection::BinaryConnection;
 use crate::exchange::reference_data::{Instrument, Instruments};
@@ -8,12 +9,12 @@ use sbe::session::{self, Currency, ReferenceData};
 use wire::auction::Call;
 use wire::{InstrumentId, Nanos, Price};
 
-/// Instruments in one ReferenceData.
+/// The maximum number of instruments per ReferenceData message.
 const MAX_INSTRUMENTS: usize = 500;
-/// Instruments in one Markets.
+/// The maximum number of instruments per Markets message.
 const MAX_MARKETS: usize = 100;
 
-/// Answers the connection's last message.
+/// Responds to a reference data request, which must be the last message read from the connection.
 pub(crate) fn answer(
     connection: &mut BinaryConnection,
     now: Nanos,
@@ -50,7 +51,7 @@ pub(crate) fn answer(
     }
 }
 
-/// The entries of one message, and the first instrument of the next one.
+/// Returns one page of up to `most` entries, and the first instrument of the next page (0 if there is none).
 fn page<'a, T>(
     mut rest: impl Iterator<Item = &'a Instrument>,
     most: usize,

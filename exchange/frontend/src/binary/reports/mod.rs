@@ -1,7 +1,8 @@
-//! Writes events as messages of the binary protocol.
+//! Encodes events as binary-protocol reports.
 //!
-//! A rejection because the session is not logged on is left out. Its request came over an earlier connection, and reached the exchange
-//! after the client's next logon. By then the client has learnt that the request has no answer, and may have sent it again.
+//! `NotLoggedOn` rejections are suppressed. Such a request was sent on an earlier connection and reached the
+//! exchange after the client's next logon. By then the client knows that the request went unanswered, and may
+//! have resent it.
 
 mod ledger;
 pub(crate) mod markets;

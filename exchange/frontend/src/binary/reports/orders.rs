@@ -1,4 +1,5 @@
-//! ExecutionReport, RequestRejected, MassCancelReport, QuoteReport and AccountReport, with the messages that go before them.
+//! Encodes order events as ExecutionReport, RequestRejected, MassCancelReport, QuoteReport and AccountReport
+//! messages, preceded by OrderDetails or ProtectionNotice where needed.
 
 use super::text;
 use crate::binary::connection::BinaryConnection;
@@ -109,12 +110,13 @@ fn rejected_quote(entry: &RejectedEntry) -> RejectedQuote {
     }
 }
 
-/// The event's number and the session that it is a copy of. A copy has the number of its original.
+/// For a drop copy, returns the original event's number and session. Otherwise returns the event's own number
+/// and session 0.
 fn origin(header: &EventHeader) -> (Outbound, SessionId) {
     header.copied().unwrap_or((header.outbound, SessionId(0)))
 }
 
-/// The key or session of an event that goes to its agent; else 0.
+/// The API key or session on whose behalf the event's recipient acted, or 0 if it acted for itself.
 #[inline]
 fn acted_for(header: &EventHeader) -> SessionId {
     header.agent().map_or(SessionId(0), |_| header.session)
@@ -196,7 +198,7 @@ fn order_report(
     }
 }
 
-/// An order whose terms the engine no longer has.
+/// Builds a placeholder view of a closed order, whose terms the engine no longer stores.
 fn ended_order(order: OrderId, cl_ord_id: ClOrdId, instrument: InstrumentId, side: Side) -> OrderView {
     OrderView {
         order,

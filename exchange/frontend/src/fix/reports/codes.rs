@@ -197,8 +197,8 @@ pub(super) const fn cxl_rej_reason(reason: RejectReason) -> u64 {
     }
 }
 
-/// MassCancelRejectReason (532), FIX 4.4. Its value 99 is never used: the field is a character, and programs
-/// refuse two of them.
+/// MassCancelRejectReason (532), FIX 4.4. The standard's value 99 is never used: the field's type is a single
+/// character, so FIX engines reject two digits.
 pub(super) const fn mass_cancel_reject_reason(reason: RejectReason) -> u64 {
     match reason {
         RejectReason::UnknownInstrument => 1,

@@ -78,7 +78,7 @@ impl Dialect {
         let restated = match (kind, self.0) {
             // Partial decline of OrderQty.
             (ReportKind::Reduced, _) => Some(5),
-            // An act of the exchange; in FIX 4.2, of the broker.
+            // ExecRestatementReason: "market (exchange) option" in FIX 4.4, "broker option" in FIX 4.2.
             (ReportKind::Triggered, Version::Fix42) => Some(4),
             (ReportKind::Triggered, Version::Fix44) => Some(8),
             _ => None,
@@ -88,8 +88,8 @@ impl Dialect {
         }
     }
 
-    /// ExecID (17) of a fill, and the id of its trade. FIX 4.2 has no field for the trade, so the ExecID
-    /// names it. A later bust or correction refers to that.
+    /// Writes a fill's ExecID (17) and trade id. FIX 4.2 has no field for the trade id, so it is embedded in
+    /// the ExecID, which a later bust or correction refers to.
     pub(super) fn write_fill(self, f: &mut Fields<'_>, event: Outbound, trade: TradeId, side: Side) {
         match self.0 {
             Version::Fix42 => f.text(tags::EXEC_ID, format_args!("T{trade}-{}", codes::side(side))),
@@ -100,7 +100,7 @@ impl Dialect {
         }
     }
 
-    /// The fields that an execution report repeats of its order, such as the parties.
+    /// Writes the order fields that execution reports echo, such as the parties.
     #[inline]
     pub(super) fn write_repeated(self, f: &mut Fields<'_>, attached: Attachments<'_>) {
         super::write_fields(f, attached.get(repeated_fields_of(self.0)));
@@ -113,15 +113,16 @@ impl Dialect {
         }
     }
 
-    /// Marks a report as a copy. FIX 4.2 has no field for that; there OnBehalfOfCompID (115) shows it.
+    /// Marks a report as a drop copy. FIX 4.2 has no such field, so there only OnBehalfOfCompID (115)
+    /// identifies a copy.
     pub(super) fn write_copy(self, f: &mut Fields<'_>) {
         if self.0 == Version::Fix44 {
             f.bool(tags::COPY_MSG_INDICATOR, true);
         }
     }
 
-    /// ExecRefID (19) of a bust or correction: the ExecID (17) of the fill, or of its last correction. It
-    /// names the trade if the log does not say which report that was.
+    /// Writes the ExecRefID (19) of a bust or correction: the ExecID (17) of the fill or of its latest
+    /// correction. Falls back to the trade id if the event does not identify that report.
     pub(super) fn write_execution(
         self,
         f: &mut Fields<'_>,
@@ -157,7 +158,8 @@ impl Dialect {
         f.char(tags::LAST_LIQUIDITY_IND, code);
     }
 
-    /// OrdType (40) and TimeInForce (59). FIX 4.2 has order types of their own for the close.
+    /// Writes OrdType (40) and TimeInForce (59). FIX 4.2 expresses on-close orders through OrdType instead of
+    /// TimeInForce.
     pub(super) fn write_order_type(self, f: &mut Fields<'_>, terms: &Terms) {
         let (order_type, time_in_force) = match (self.0, terms.time_in_force, terms.order_type) {
             (Version::Fix42, TimeInForce::AtTheClose, OrderType::Market) => ('5', '0'),
@@ -202,8 +204,8 @@ impl Dialect {
         }
     }
 
-    /// OrdRejReason (103). A reason that the version does not have is the exchange's own one; Text (58)
-    /// explains it.
+    /// Returns the OrdRejReason (103). Codes that FIX 4.2 lacks become 0 (broker option), and Text (58) gives
+    /// the details.
     pub(super) fn ord_rej_reason(self, reason: RejectReason) -> u64 {
         match (self.0, codes::ord_rej_reason(reason)) {
             (Version::Fix42, 9..) => 0,
@@ -211,7 +213,8 @@ impl Dialect {
         }
     }
 
-    /// CxlRejReason (102), in the same way.
+    /// Returns the CxlRejReason (102). Codes that FIX 4.2 lacks become 2 (broker option), and Text (58) gives
+    /// the details.
     pub(super) fn cxl_rej_reason(self, reason: RejectReason) -> u64 {
         match (self.0, codes::cxl_rej_reason(reason)) {
             (Version::Fix42, 4..) => 2,

@@ -1,6 +1,7 @@
-//! LedgerReport (UX): the outcome of a request to the ledger.
+//! Encodes ledger events as LedgerReport (UX) messages.
 //!
-//! A client sees the balances of accounts that pay, which are its own. Those that receive may belong to others.
+//! A client sees the balances of debit accounts, which are its own. A credit account may belong to another
+//! participant, so its balance is shown only if the client owns it.
 
 use super::{Report, codes};
 use fix::tags::{self, msg_type};
@@ -17,7 +18,7 @@ use wire::{ClOrdId, CurrencyId, EventExtension, Money, Nanos, Seq};
 #[derive(Clone, Copy)]
 enum LedgerResult {
     Done,
-    /// The request was executed before, and not again.
+    /// The request duplicates an earlier one and was not executed again.
     Repeated,
     Rejected,
 }
@@ -41,7 +42,7 @@ impl Report<'_> {
             EventData::TransferRejected(body) => send(&|f| self.transfer_rejected(f, body)),
             EventData::TransferRepeated(body) => send(&|f| self.transfer_repeated(f, body)),
             EventData::AccountStatusChanged(body) => {
-                // An operator's change is addressed to no session.
+                // A status change made by an operator answers no client request, so it has no report.
                 let Some(action) = Action::of_event(self.attached) else { return false };
                 send(&|f| {
                     self.outcome(f, action.id(), Some(action.kind()), LedgerResult::Done);
@@ -75,12 +76,13 @@ impl Report<'_> {
         }
     }
 
-    /// Only answers to a batch have the tags from 5030 on: a client with an earlier dictionary would reject them.
+    /// The event's position in a client's batch, if it belongs to one. Only batch responses carry tags from
+    /// 5030 on, because clients with an older dictionary would reject them.
     fn batch_step(&self) -> Option<Step> {
         self.attached.value::<Step>().filter(|step| { step.token } != 0)
     }
 
-    /// Whether the account that receives is the client's own.
+    /// Whether the credit account belongs to the client.
     fn is_own_credit(&self) -> bool {
         self.attached.value::<Step>().is_some_and(|step| step.has(Step::OWN_CREDIT))
     }
@@ -91,7 +93,7 @@ impl Report<'_> {
         }
     }
 
-    /// The code and reference of an event whose body has none.
+    /// Writes the transfer code and reference from the attachments, for events whose body lacks them.
     fn label(&self, f: &mut Fields<'_>) {
         if let Some(Label { code, reference }) = self.attached.value() {
             own_fields(f, code, reference);
@@ -143,7 +145,7 @@ impl Report<'_> {
         f.u64(tags::CREDIT_NUMBER, { sent.via }.0.into());
         self.currency(f, currency);
         self.money(f, tags::TRANSFER_AMOUNT, currency, sent.amount);
-        // It is withheld until it has arrived.
+        // Report a cross-cluster transfer as a hold: the funds stay reserved until they arrive.
         f.char(tags::TRANSFER_MODE, '2');
         self.money(f, tags::AVAILABLE_BALANCE, currency, sent.debit_available);
         self.money(f, tags::WITHHELD_BALANCE, currency, sent.debit_withheld);
@@ -161,7 +163,8 @@ impl Report<'_> {
 
     fn hold_resolved(&self, f: &mut Fields<'_>, resolved: &HoldResolved) {
         let (id, currency) = (resolved.id, resolved.currency);
-        // An expiry is no answer to a request.
+        // The id is empty if no request caused the event, as when a hold expires. RefMsgType (372) is then
+        // omitted.
         let kind = (!id.is_empty()).then_some(ActionKind::Resolve);
         self.outcome(f, id, kind, LedgerResult::Done);
         f.bytes(tags::HOLD_ID, self.attached.string_of(resolved.hold).as_bytes());
@@ -226,12 +229,12 @@ impl Report<'_> {
     fn transfer_repeated(&self, f: &mut Fields<'_>, repeated: &TransferRepeated) {
         self.outcome(f, repeated.id, ActionKind::of(repeated.kind), LedgerResult::Repeated);
         first_request(f, repeated.first);
-        // The event does not name the currency, so the decimals are not known.
+        // Report the amount in minor units, because the event does not name the currency.
         f.decimal(tags::TRANSFER_UNITS, { repeated.amount }.0, 0);
     }
 }
 
-/// Text (58) if the account of the other cluster is missing, or takes nothing.
+/// Text (58) for when the account that represents the destination cluster is missing or accepts no funds.
 const NO_SUCH_CLUSTER: &str =
     "no money can be sent to ToCluster(5027) from here: check its spelling, or ask the exchange";
 
@@ -244,7 +247,7 @@ const fn hold_action(action: HoldAction) -> char {
     }
 }
 
-/// What the client has given for its own use.
+/// Writes the client-defined transfer code and reference, if set.
 fn own_fields(f: &mut Fields<'_>, code: u16, reference: [u8; 16]) {
     if code != 0 {
         f.u64(tags::TRANSFER_CODE, code.into());

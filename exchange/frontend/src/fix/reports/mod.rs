@@ -1,5 +1,8 @@
-//! Writes events as FIX messages: ExecutionReport (8), OrderCancelReject (9), OrderMassCancelReport (r),
-//! MassQuoteAcknowledgement (b), LedgerReport (UX).
+//! Encodes events as FIX messages: ExecutionReport (8), OrderCancelReject (9), OrderMassCancelReport (r),
+//! MassQuoteAcknowledgement (b) and LedgerReport (UX).
+//!
+//! A report is built only from its event and reference data, and its ExecID derives from the log. Gateways
+//! therefore store no orders, and any gateway can rebuild a report with the same ExecID.
 
 mod codes;
 mod dialect;
@@ -70,17 +73,18 @@ pub(crate) fn report<O: Outbox>(
     Ok(report.send(fix, now, &data))
 }
 
-/// Whether an event has no report in any protocol, although its kind has one.
+/// Whether an event is suppressed in both protocols, although events of its kind are normally reported.
 #[inline]
 pub(crate) fn is_unreported(event: &Event<'_>) -> bool {
     let attached = event.attachments();
-    // A drop copy lacks the answer to the mass quote, so it shows quotes as orders.
+    // Suppress rejection records, and quote updates that the mass quote's acknowledgement covers. A drop copy
+    // gets no such acknowledgement, so it still shows quotes as orders.
     attached.get(AttachmentKind::RefusedRequests).is_some()
         || attached.get(AttachmentKind::Requoted).is_some() && event.header().copied().is_none()
 }
 
 impl Report<'_> {
-    /// Sends a message with the fields that come back from its request or order.
+    /// Sends a message, adding the routing and other fields echoed from the request or order.
     #[inline]
     fn write<O: Outbox>(
         &self,
@@ -90,7 +94,7 @@ impl Report<'_> {
         body: impl FnOnce(&mut Fields<'_>),
     ) {
         fix.send(now, kind, |f| {
-            // A copy goes to its own reader.
+            // A drop copy goes to a different client, so it must not carry the original's routing fields.
             if self.header.copied().is_none() {
                 write_route(f, self.attached);
             }
@@ -268,7 +272,7 @@ impl Report<'_> {
             tags::CL_ORD_ID,
             self.attached.string_of(reported_id(order.cl_ord_id, self.attached)).as_bytes(),
         );
-        // A fill has an ExecID of its own.
+        // For a fill, `Dialect::write_fill` writes the ExecID, whose format depends on the FIX version.
         if kind != ReportKind::Filled {
             f.u64(tags::EXEC_ID, self.number().0);
         }
@@ -286,7 +290,7 @@ impl Report<'_> {
         self.filled_quantity(f, (order.cum, order.notional), decimals);
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
         more(f);
-        // The answer to a mass status request has the field anyway.
+        // Skip status reports, because a mass status response writes LastRptRequested (912) itself.
         if kind != ReportKind::Status && self.header.is_last_report() {
             self.dialect.write_last_report(f);
         }
@@ -299,17 +303,18 @@ impl Report<'_> {
     /// CumQty (14) and AvgPx (6).
     fn filled_quantity(&self, f: &mut Fields<'_>, (cum, notional): (Qty, Notional), decimals: Decimals) {
         f.decimal(tags::CUM_QTY, cum.0, decimals.qty);
-        // Two more decimals than prices have, so that the average is not rounded to a price.
+        // Use two more decimal places than prices have, since an average can fall between two prices.
         f.average(tags::AVG_PX, notional.0, cum.0, decimals.price, decimals.price + 2);
     }
 
-    /// The number of the event. A copy has the number of its original, so that both have the same ExecID
-    /// (17).
+    /// The event number to use as the ExecID (17). A drop copy uses the original's number, so that both
+    /// reports match.
     fn number(&self) -> Outbound {
         self.header.copied().map_or(self.header.outbound, |(original, _)| original)
     }
 
-    /// The fields of a copy. OnBehalfOfCompID (115) belongs to the header, so it comes first.
+    /// Writes the fields that identify a drop copy. Must be called first, because OnBehalfOfCompID (115) is a
+    /// header field.
     fn copy(&self, f: &mut Fields<'_>) {
         if let Some((_, session)) = self.header.copied() {
             match self.context.comp_ids.get(&session) {
@@ -321,7 +326,7 @@ impl Report<'_> {
         }
     }
 
-    /// The terms of the order as they stand now.
+    /// Writes the order's current terms.
     fn terms(&self, f: &mut Fields<'_>, terms: &Terms, decimals: Decimals) {
         f.decimal(tags::ORDER_QTY, { terms.qty }.0, decimals.qty);
         self.dialect.write_order_type(f, terms);
@@ -390,8 +395,9 @@ impl Report<'_> {
         if state.is_none() && refused.is_none() {
             return self.order(f, ReportKind::Rejected, &order, explain);
         }
-        // Where the ClOrdID (11) is in use, the report has the state of the order that uses it, so that the client does not take that one
-        // for refused. An order that its gateway found invalid has no terms, and is repeated as it came.
+        // If the ClOrdID (11) is a duplicate, report the existing order's state, so that the client does not
+        // think that order was rejected. An order that the gateway found invalid has no parsed terms, so echo
+        // its fields as received.
         self.copy(f);
         order_id(f, rejected.original);
         f.bytes(tags::CL_ORD_ID, self.attached.string_of(order.cl_ord_id).as_bytes());
@@ -477,8 +483,8 @@ impl Report<'_> {
         });
     }
 
-    /// Reports a trade that was busted or corrected. From rules 2 on the event says which report it changes,
-    /// and how the order stands now. Without that only the trade is reported.
+    /// Reports a trade bust or correction. Since rules version 2, the event identifies the affected report
+    /// and the order's new state. For older events, only the trade is reported.
     fn trade(&self, f: &mut Fields<'_>, kind: ReportKind, trade: &TradeSide, act: &OperatorAction) {
         let decimals = self.decimals(trade.instrument);
         let change = match self.extension {
@@ -547,7 +553,8 @@ impl Report<'_> {
         f.str(tags::TEXT, codes::reject_text(refused.reason));
     }
 
-    /// The fields of every OrderMassCancelReport (r). The request's sequence number is its OrderID (37).
+    /// Writes the fields common to every OrderMassCancelReport (r). The command's log sequence number serves
+    /// as the OrderID (37).
     fn mass(&self, f: &mut Fields<'_>, request: ClOrdId, scope: char) {
         f.bytes(tags::CL_ORD_ID, self.attached.string_of(request).as_bytes());
         f.u64(tags::ORDER_ID, { self.header.cause_seq }.0);
@@ -556,7 +563,8 @@ impl Report<'_> {
     }
 }
 
-/// The header fields that take a report back to where its request came from. They must be the first fields.
+/// Writes the routing fields that direct a report back to the request's originator. They are header fields,
+/// so they must come first.
 #[inline]
 fn write_route(f: &mut Fields<'_>, attached: Attachments<'_>) {
     write_fields(f, attached.get(AttachmentKind::FixRoute));
@@ -574,7 +582,7 @@ fn short_sale(attached: Attachments<'_>) -> Option<char> {
     attached.value().map(|ShortSale(side)| char::from(side))
 }
 
-/// Accounts have numbers.
+/// Writes the account number as Account (1), unless it is 0.
 fn account(f: &mut Fields<'_>, account: AccountId) {
     if account != AccountId(0) {
         f.u64(tags::ACCOUNT, u64::from(account.0));

@@ -1,4 +1,4 @@
-//! MassQuoteAcknowledgement (b).
+//! Encodes MassQuoteAcknowledgement (b) messages.
 
 use super::{Report, codes};
 use fix::tags::{self, msg_type};
@@ -8,12 +8,12 @@ use wire::Nanos;
 use wire::event::{MassCancelled, RejectReason};
 use wire::quotes::{PullCause, PullReason, QuoteAnswer, QuoteStatus, RejectedEntry};
 
-/// Text (58) names so many rejected sides.
+/// The maximum number of rejected quote sides listed in Text (58).
 const SIDES_IN_TEXT: usize = 4;
 const RESET: &str = "send ProtectionReset(5039)=Y to quote again";
 
 impl Report<'_> {
-    /// Returns false if the client has asked for no answer.
+    /// Sends a MassQuoteAcknowledgement (b). Returns false if the client asked not to receive one.
     pub(super) fn send_quote_answer<O: Outbox>(
         &self,
         fix: &mut Session<O>,
@@ -97,7 +97,8 @@ impl Report<'_> {
     }
 }
 
-/// The standard has one coarse reason for both sides of an entry. This says more.
+/// Builds a Text (58) that explains each rejected side. The standard field has only one coarse reason for
+/// both sides of an entry.
 fn rejections(rejected: &[RejectedEntry]) -> String {
     let sides = rejected.iter().flat_map(|entry| {
         let [bid, offer] =

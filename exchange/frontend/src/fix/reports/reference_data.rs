@@ -1,5 +1,5 @@
-//! SecurityList (y), SecurityDefinition (d) and TradingSessionStatus (h). The gateway sends them by itself;
-//! they have no place in the log.
+//! Encodes SecurityList (y), SecurityDefinition (d) and TradingSessionStatus (h) messages. The gateway builds
+//! them from its own reference data, and they are not recorded in the log.
 
 use super::dialect::Dialect;
 use super::{GatewayReportId, NO_SYMBOL};
@@ -12,9 +12,10 @@ use wire::market::TickBand;
 use wire::terms::{Phase, Purpose};
 use wire::{ClOrdId, Nanos, Price, Symbol};
 
-/// Instruments in one SecurityList (y).
+/// The maximum number of instruments per SecurityList (y).
 const INSTRUMENTS_PER_LIST: usize = 100;
-/// The same with tick tables, which keeps it below the 16 KiB that many engines read.
+/// The maximum number of instruments per SecurityList (y) that includes tick tables. This keeps the message
+/// under 16 KiB, the limit of many FIX engines.
 const TABLES_PER_LIST: usize = 10;
 
 /// SecurityRequestResult (560).
@@ -25,7 +26,7 @@ enum RequestResult {
     NoneFound = 2,
 }
 
-/// The most messages that an answer can have: one for each instrument.
+/// An upper bound on the messages in one reference data response: one per instrument.
 pub(crate) fn max_answers(instruments: &Instruments) -> usize {
     instruments.iter().len().max(1)
 }
@@ -69,7 +70,7 @@ fn securities<O: Outbox>(
     };
     let has_tables = request.wants_full_terms || found.iter().any(|found| found.market.ticks().len() > 1);
     let most = if has_tables { TABLES_PER_LIST } else { INSTRUMENTS_PER_LIST };
-    // An empty list is sent too.
+    // Send at least one message, even if the list is empty.
     let mut rest = found;
     loop {
         let (part, behind) = rest.split_at(rest.len().min(most));
@@ -146,7 +147,7 @@ fn symbol_or_none(symbol: &Symbol) -> &[u8] {
     if symbol.is_empty() { NO_SYMBOL.as_bytes() } else { symbol.as_bytes() }
 }
 
-/// The fields are in the order of the standard.
+/// Writes an instrument's symbol, description and currency, in the standard's field order.
 fn specification(f: &mut Fields<'_>, instrument: &Instrument) {
     f.bytes(tags::SYMBOL, instrument.symbol.as_bytes());
     if instrument.purpose == Purpose::Testing {
@@ -157,8 +158,9 @@ fn specification(f: &mut Fields<'_>, instrument: &Instrument) {
     }
 }
 
-/// The standard has no fields for ticks and limits before FIX 5.0. So the tick table stands in Text (58), and a client gets fields that
-/// its dictionary may lack only if it asks for them.
+/// Writes an instrument's tick table and price limits. FIX has no fields for these before 5.0, so the tick
+/// table goes into Text (58). The non-standard fields are sent only on request, because the client's
+/// dictionary may lack them.
 fn terms(f: &mut Fields<'_>, instrument: &Instrument, request: &ReferenceDataRequest) {
     let (Instrument { market, bands, controls, .. }, decimals) = (instrument, instrument.decimals.price);
     let mut text = Vec::new();
@@ -196,7 +198,7 @@ fn terms(f: &mut Fields<'_>, instrument: &Instrument, request: &ReferenceDataReq
     }
 }
 
-/// Reports the trading phase of an instrument. Its trading session goes by its symbol.
+/// Reports an instrument's trading phase, using its symbol as the TradingSessionID (336).
 pub(crate) fn report_phase<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,

@@ -1,4 +1,5 @@
-//! Answers to requests that the gateway refuses by itself. They have no place in the log.
+//! Encodes the rejections that the gateway issues itself, without involving the engine. They cannot be
+//! rebuilt from an event, so `session::fix::refusal_log` records them for resends.
 
 use super::{Dialect, ReportKind, codes, order_id, short_sale, write_route};
 use crate::exchange::reference_data::Instruments;
@@ -87,7 +88,8 @@ pub(crate) fn refuse_mass_cancel<O: Outbox>(
     });
 }
 
-/// Answers a refused query. Its message must be the session's current one.
+/// Rejects a query with a BusinessMessageReject (j). The query must be the message that the session is
+/// currently processing.
 pub(crate) fn refuse_query<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,
@@ -98,7 +100,7 @@ pub(crate) fn refuse_query<O: Outbox>(
     fix.business_reject_current(now, *reason, &attached.string_of(*request), format_args!("{text}"));
 }
 
-/// The id of a report that is not in the log: the gateway's instance and a counter.
+/// The id of a report that the gateway generates itself, made unique by the gateway instance and a counter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct GatewayReportId {
     pub(crate) instance: cluster::GatewayInstance,
@@ -117,7 +119,7 @@ impl GatewayReportId {
     }
 }
 
-/// The refusal of an order that was read.
+/// Builds the rejection for an order that has already been parsed into a command.
 pub(crate) fn refused_order(
     (order, attached): (&NewOrder, Attachments<'_>),
     instruments: &Instruments,

@@ -16,7 +16,7 @@ const OTHER: u64 = 0;
 /// Side (54) of an answer without an order: undisclosed.
 const NO_SIDE: char = '7';
 
-/// An answer that reports no open order.
+/// The contents of a status report for an order that is closed or unknown.
 struct ClosedOrder {
     order: OrderId,
     /// ClOrdID (11).
@@ -36,14 +36,14 @@ impl Report<'_> {
         self.order(f, ReportKind::Status, &order, |f| self.status_request(f, asked, present, request));
     }
 
-    /// ClOrdID (11) of an answer: the order's present one, or the one of a request that the client sent
-    /// again.
+    /// The ClOrdID (11) for a status report: the resent request's id when answering a PossResend, otherwise
+    /// the order's current id.
     fn answered_id(&self, asked: ClOrdId, present: ClOrdId) -> ClOrdId {
         if self.extension == Some(EventExtension::PossibleResend) { asked } else { present }
     }
 
-    /// OrdStatusReqID (790), and OrigClOrdID (41) if the order was asked for by another ClOrdID than its
-    /// present one: the one of both that does not stand in ClOrdID (11).
+    /// Writes OrdStatusReqID (790). If the queried id differs from the order's current id, also writes
+    /// OrigClOrdID (41) with whichever of the two is not in ClOrdID (11).
     fn status_request(&self, f: &mut Fields<'_>, asked: ClOrdId, present: ClOrdId, request: ClOrdId) {
         if asked != present {
             let other = if self.answered_id(asked, present) == asked { present } else { asked };
@@ -60,7 +60,8 @@ impl Report<'_> {
         });
     }
 
-    /// A query that was not answered says nothing about an order: BusinessMessageReject (j).
+    /// Rejects a status query with a BusinessMessageReject (j), which implies nothing about the order's
+    /// status.
     pub(super) fn refuse_query(&self, f: &mut Fields<'_>, msg_type: &str, id: ClOrdId, reason: RejectReason) {
         f.str(tags::REF_MSG_TYPE, msg_type);
         f.bytes(tags::BUSINESS_REJECT_REF_ID, self.attached.string_of(id).as_bytes());
@@ -81,7 +82,7 @@ impl Report<'_> {
         self.status_request(f, reported.asked, reported.cl_ord_id, reported.request);
     }
 
-    /// No order has had this ClOrdID.
+    /// Writes the status report for a ClOrdID that no order has used.
     pub(super) fn unknown_order(&self, f: &mut Fields<'_>, rejected: &StatusRejected) {
         self.closed_order(f, &no_order(rejected.asked, rejected.instrument, self.side(rejected.side)));
         f.u64(tags::ORD_REJ_REASON, self.dialect.ord_rej_reason(rejected.reason));
@@ -89,7 +90,7 @@ impl Report<'_> {
         f.str(tags::TEXT, "no order of this session has had this ClOrdID(11) in the trading day");
     }
 
-    /// No open order was selected.
+    /// Writes the response to a mass status request that matched no open order.
     pub(super) fn no_open_order(&self, f: &mut Fields<'_>, rejected: &MassStatusRejected) {
         let named = rejected.scope == MassScope::Instrument;
         let instrument = if named { rejected.instrument } else { InstrumentId::ALL };

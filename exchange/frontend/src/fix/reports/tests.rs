@@ -1,4 +1,4 @@
-//! Every report, in each version, is accepted by a program with a stock data dictionary.
+//! Checks that every report, in each FIX version, passes validation against a stock data dictionary.
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use super::*;
@@ -93,7 +93,7 @@ impl TestSession {
         self.report_marked(body, false)
     }
 
-    /// The same for an event that is the last one of its command, if `is_last`.
+    /// Returns the report for an event. `is_last` marks the event as its command's last report.
     fn report_marked<B: EventBody>(&mut self, body: &B, is_last: bool) -> String {
         let address = EventMetadata {
             outbound: Outbound(77),
@@ -203,7 +203,7 @@ fn the_last_report_of_a_request_says_so() {
         assert!(!session.report(&accepted).contains("|912="));
         assert_eq!(session.report_marked(&accepted, true).matches("|912=Y|").count(), expected);
     }
-    // This one has the field in any case, and must not have it twice.
+    // A mass status report always has LastRptRequested (912), and must not get it twice.
     let listed = MassStatusReported { order: plain(), request: name("all"), total: 1, nth: 1 };
     let text = TestSession::new(Version::Fix44).report_marked(&listed, true);
     assert_eq!(text.matches("|912=Y|").count(), 1, "{text}");

@@ -1,14 +1,17 @@
-//! The fields of a request that travel beside its command: those that reports repeat, and a few instructions. They need rules 6.
+//! Extracts the request fields that are sent as attachments to a command: those that reports echo, and a few
+//! instructions. Because they pass through the log, any gateway can echo them without storing orders.
+//! Attachments require rules version 6.
 
 use super::Refusal;
 use fix::{Fields, Message, Version, session, tags};
 use wire::attachment::{NamedOrder, ShortSale};
 use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, OrderId};
 
-/// The most bytes that a request's routing fields, parties and other repeated fields may have together.
+/// The maximum combined size of a request's routing fields, parties and other echoed fields.
 pub(crate) const MAX_REPEATED_BYTES: usize = 1_024;
 
-/// The header field of a report that gets the value of this one (FIX 4.4 volume 1, "Third party message routing").
+/// Maps a request's routing tag to the tag that carries its value in the response (FIX 4.4 volume 1, "Third
+/// party message routing").
 const fn return_tag(tag: u32) -> Option<u32> {
     Some(match tag {
         tags::ON_BEHALF_OF_COMP_ID => tags::DELIVER_TO_COMP_ID,
@@ -25,8 +28,8 @@ const fn return_tag(tag: u32) -> Option<u32> {
     })
 }
 
-/// Whether execution reports repeat this field: it says for whom, and in which capacity, the order is entered. The session has checked
-/// that its version has the field.
+/// Whether execution reports echo this field. Such fields say for whom, and in what capacity, the order was
+/// entered. The session layer has already checked that the field exists in its FIX version.
 const fn is_repeated(tag: u32) -> bool {
     matches!(
         tag,
@@ -52,7 +55,8 @@ const fn is_repeated(tag: u32) -> bool {
     )
 }
 
-/// Reads what any request about orders may have.
+/// Attaches the optional fields common to order requests: routing, echoed fields, the short-sale flag and
+/// OrderID (37).
 pub(super) fn read(
     message: &Message<'_>,
     version: Version,
@@ -82,7 +86,7 @@ pub(super) fn read(
     if let Some(&[side @ (b'5' | b'6')]) = message.get(tags::SIDE) {
         to.add(&ShortSale(side));
     }
-    // Clients that have no OrderID yet send a word or 0 in its place.
+    // Ignore placeholders: clients that do not know the OrderID yet send a word or 0.
     if matches!(message.msg_type(), b"F" | b"G")
         && message.get(tags::ORDER_ID).is_some_and(|text| text.iter().all(u8::is_ascii_digit))
     {
@@ -94,7 +98,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Attaches the strings of the request's ids that reports show, where their keys do not hold them.
+/// Attaches the full string of each id that reports must echo and that does not fit into its fixed-size key.
 #[inline]
 pub(super) fn add_strings(message: &Message<'_>, to: &mut AttachmentBuffer) {
     let tags: &[u32] = match message.msg_type() {
@@ -112,7 +116,8 @@ pub(super) fn add_strings(message: &Message<'_>, to: &mut AttachmentBuffer) {
     }
 }
 
-/// The attachment with the repeated fields of this version. A drop copy in another version lacks them, since they differ.
+/// The attachment kind that holds the echoed fields for `version`. These fields differ between FIX versions,
+/// so a drop copy in another version omits them.
 pub(crate) const fn repeated_fields_of(version: Version) -> AttachmentKind {
     match version {
         Version::Fix42 => AttachmentKind::Fix42Fields,

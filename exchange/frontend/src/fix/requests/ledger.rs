@@ -1,5 +1,8 @@
-//! Requests to the ledger: OpenAccountRequest (UA), TransferRequest (UT), ResolveHoldRequest (UR),
-//! TransferLegsRequest (UL) and LedgerBatchRequest (UB). Engines execute each id once, so a client that is in doubt sends the request again.
+//! Parses ledger requests: OpenAccountRequest (UA), TransferRequest (UT), ResolveHoldRequest (UR),
+//! TransferLegsRequest (UL) and LedgerBatchRequest (UB).
+//!
+//! Each request's id is an idempotency key, so a client that is unsure of the outcome can safely resend it.
+//! Amounts are converted exactly and never rounded.
 
 use super::{Refusal, RefusedQuery, read_id, read_key};
 use crate::exchange::reference_data::{Currency, Instruments};
@@ -22,29 +25,30 @@ const OTHER: u64 = 0;
 /// BusinessRejectReason (380): unsupported message type.
 const UNSUPPORTED: u64 = 3;
 
-/// Text (58) for a request under earlier rules.
+/// Text (58) for rejecting a ledger request before rules version 3.
 const NEEDS_RULES_3: &str =
     "accounts, transfers and holds begin with rules 3: an operator activates them with `lockstep rules 3`";
 
-/// The same for money that goes to another cluster.
+/// Text (58) for rejecting a cross-cluster transfer before rules version 4.
 const NEEDS_RULES_4: &str =
     "transfers to other clusters begin with rules 4: an operator activates them with `lockstep rules 4`";
 
-/// The same for a batch, and for legs that only a batch can hold.
+/// Text (58) for rejecting a batch, or a multi-leg transfer that needs one, before rules version 6.
 const NEEDS_RULES_6: &str = "batches, and legs with a code or reference, begin with rules 6: an operator activates them with `lockstep rules 6`";
 
-/// A batch. Its operations are attached to the request.
+/// A ledger batch. Its operations are stored in the request's attachments.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct BatchRequest {
     pub(crate) command: LedgerBatch,
-    /// By which a refusal names it.
+    /// The id by which a rejection refers to the batch.
     id: ClOrdId,
     pub(crate) operations: u32,
     only_ends_holds: bool,
 }
 
 impl BatchRequest {
-    /// Attaches the operations. What the client says of their ids is dropped: only the gateway's index is trusted.
+    /// Attaches the operations. Any id lookup results supplied by the client are discarded, because only the
+    /// gateway's index is trusted.
     pub(crate) fn attach(
         command: LedgerBatch,
         id: ClOrdId,
@@ -102,7 +106,8 @@ impl LedgerRequest {
         }
     }
 
-    /// Whether it ends what an earlier request began. Such a request passes as long as a cancel does.
+    /// Whether the request only posts or voids holds, including those of cross-cluster transfers. Like
+    /// cancels, such requests are admitted under overload.
     pub(crate) fn ends_hold(&self) -> bool {
         matches!(
             self,
@@ -111,7 +116,7 @@ impl LedgerRequest {
     }
 }
 
-/// Reads a request. Its id is known when something else in it is refused.
+/// Parses a ledger request whose id has already been read, so that any rejection can refer to it.
 struct RequestReader<'m> {
     message: &'m Message<'m>,
     instruments: &'m Instruments,
@@ -205,7 +210,7 @@ impl RequestReader<'_> {
         })
     }
 
-    /// A transfer with ToCluster (5027).
+    /// Parses a cross-cluster transfer: a TransferRequest with ToCluster (5027).
     fn send(&self, session: SessionId, client_seq: u32) -> Result<SendMoney, Refusal> {
         let message = self.message;
         self.require_cross_cluster_transfers()?;
@@ -240,7 +245,7 @@ impl RequestReader<'_> {
         Ok(())
     }
 
-    /// The end of money for another cluster: it has SentBy (5028).
+    /// Parses the post or void of a cross-cluster transfer: a ResolveHoldRequest with SentBy (5028).
     fn resolve_sent(&self, session: SessionId, client_seq: u32) -> Result<ResolveSent, Refusal> {
         let message = self.message;
         self.require_cross_cluster_transfers()?;
@@ -311,7 +316,8 @@ impl RequestReader<'_> {
         Ok(LedgerRequest::Batch(BatchRequest::attach(command, self.id, operations, attached)))
     }
 
-    /// What the command with legs cannot hold becomes a batch of one operation.
+    /// Parses a multi-leg transfer. If it does not fit into a `TransferLegs` command, it is sent as a batch
+    /// of one operation.
     fn legs(
         &self,
         session: SessionId,
@@ -381,7 +387,7 @@ impl RequestReader<'_> {
         }
     }
 
-    /// Surplus digits are refused, never rounded.
+    /// Parses an amount in `currency`. Excess decimal places are rejected, never rounded.
     fn parse_amount(&self, tag: u32, text: &[u8], currency: Currency) -> Result<i128, Refusal> {
         let Currency { code, decimals } = currency;
         amount::parse(text, decimals).map_err(|error| match error {
@@ -395,7 +401,7 @@ impl RequestReader<'_> {
         })
     }
 
-    /// An optional number; 0 without it.
+    /// Parses an optional integer field. An absent field yields 0.
     fn number<T: TryFrom<u64> + Default>(&self, tag: u32) -> Result<T, FieldError> {
         let number = self.message.optional(tag, |message, tag| message.u64(tag))?;
         number.map_or_else(

@@ -1,4 +1,4 @@
-//! OrderMassCancelRequest (q), OrderStatusRequest (H) and OrderMassStatusRequest (AF).
+//! Parses OrderMassCancelRequest (q), OrderStatusRequest (H) and OrderMassStatusRequest (AF) messages.
 
 use super::{Refusal, read_account, read_id, read_instrument, read_side};
 use crate::exchange::reference_data::Instruments;
@@ -7,7 +7,7 @@ use wire::attachment::{CancelAfter, KillSwitch, NamedOrder};
 use wire::command::{MassCancel, MassScope, MassStatusRequest, StatusRequest};
 use wire::{AccountId, AttachmentBuffer, ClOrdId, InstrumentId, OrderId, Rules, SessionId};
 
-/// The fields that an OrderMassCancelReport (r) repeats of a refused request.
+/// The contents of the OrderMassCancelReport (r) that rejects a mass cancel.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RefusedMassCancel {
     pub(crate) cl_ord_id: ClOrdId,
@@ -35,7 +35,7 @@ struct OrderSelection {
     account: AccountId,
 }
 
-/// Why it is not clear which orders a request selects.
+/// Why a mass request's selection of orders is invalid.
 struct InvalidSelection {
     /// MassCancelRejectReason (532).
     reason: u64,
@@ -92,7 +92,7 @@ fn read_selection(
     Ok(Ok(OrderSelection { scope, instrument, account: account.unwrap_or_default() }))
 }
 
-/// Attaches the order or the kill switch that a mass cancel of a whole participant can name.
+/// Attaches the options of a participant-wide mass cancel: either a single OrderID (37) or the kill switch.
 fn read_participant_options(
     message: &Message<'_>,
     scope: MassScope,
@@ -154,7 +154,7 @@ pub(super) fn mass_cancel(
     Ok(MassCancel { session, client_seq, scope, reserved: [0; 3], instrument, account, cl_ord_id })
 }
 
-/// The fields that a BusinessMessageReject (j) has for a refused query.
+/// The contents of the BusinessMessageReject (j) that rejects a query, quote or ledger request.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RefusedQuery {
     /// BusinessRejectRefID (379).
@@ -169,8 +169,9 @@ const OTHER: u64 = 0;
 /// BusinessRejectReason (380): unknown security.
 const NO_SUCH_SECURITY: u64 = 2;
 
-/// Reads a status request. Only ClOrdID (11) selects the order. An unknown symbol does not mean that there is
-/// no such order: the client may have mistaken the symbol, and would send the order again.
+/// Parses a status request. Only ClOrdID (11) selects the order, and an unknown symbol is tolerated.
+/// Otherwise a client that got the symbol wrong would conclude that its order does not exist, and send it
+/// again.
 pub(super) fn status(
     message: &Message<'_>,
     session: SessionId,

@@ -1,5 +1,9 @@
-//! Reads FIX messages as requests: orders, cancels, replaces and status requests become commands; the gateway
-//! answers reference data requests itself.
+//! Parses FIX application messages into requests. Most requests become commands; the gateway answers
+//! reference data requests itself.
+//!
+//! Malformed messages are rejected by the gateway. Where the active rules allow, a well-formed but invalid
+//! order, cancel or replace is forwarded with its rejection reason instead. The response must show the status
+//! of any existing order with that id, which only the engine knows.
 
 mod attachments;
 mod ledger;
@@ -43,19 +47,19 @@ pub(crate) enum Request {
     MassCancel(MassCancel),
     Status(StatusRequest),
     MassStatus(MassStatusRequest),
-    /// Needs rules 6.
+    /// A mass quote or quote cancel. Requires rules version 6.
     Quote(QuoteRequest),
-    /// Needs rules 3.
+    /// A ledger request. Requires rules version 3.
     Ledger(LedgerRequest),
-    /// Answered by the gateway.
+    /// A FIX reference data request, which the gateway answers itself.
     ReferenceData(ReferenceDataRequest),
-    /// The same in the binary protocol.
+    /// A binary reference data request, which the gateway answers itself.
     Definitions(DefinitionsRequest),
-    /// The client may have sent it before (97=Y). If it has come before, the engine reports how the order
-    /// stands. Needs rules 2.
+    /// A request that the client may have sent before (97=Y). If it is a duplicate, the engine reports the
+    /// order's status instead of executing it. Requires rules version 2.
     PossResend(PossResendRequest),
-    /// A cancel or replace that is not valid. The engine rejects it and reports how the order stands. Needs
-    /// rules 2.
+    /// An invalid cancel or replace, forwarded so that the engine's rejection shows the order's status.
+    /// Requires rules version 2.
     Invalid(InvalidRequest),
 }
 
@@ -75,7 +79,8 @@ pub(crate) enum InvalidRequest {
 }
 
 impl PossResendRequest {
-    /// Asks how the order stands if it has come before. Used when no new order can be accepted.
+    /// Builds a status request for a PossResend order that cannot be accepted now, but may duplicate a live
+    /// order.
     pub(crate) fn status_request(order: &NewOrder) -> StatusRequest {
         let NewOrder { session, client_seq, terms, cl_ord_id, .. } = *order;
         StatusRequest {
@@ -90,7 +95,8 @@ impl PossResendRequest {
     }
 }
 
-/// Adds to a command why the gateway refuses it. A long text is cut.
+/// Extends a command with the gateway's rejection reason, so that the engine rejects it. A long `text` is
+/// truncated.
 pub(crate) fn refuse<B: Copy>(body: B, reason: RefusalReason, text: &str) -> Extended<B, GatewayRefusal> {
     let text = text.as_bytes();
     let text = RefusalText::new(&text[..text.len().min(RefusalText::MAX)]).unwrap_or_default();
@@ -113,7 +119,7 @@ impl Request {
         }
     }
 
-    /// Whether it can add or increase an order or quote that ends with its trading day.
+    /// Whether the request can create or increase an order or quote that does not outlast the trading day.
     pub(crate) fn is_for_its_day(&self) -> bool {
         let terms = match self {
             Self::New(NewOrder { terms, .. })
@@ -162,14 +168,15 @@ impl Request {
     }
 }
 
-/// Why a message does not become a command. A refused message has no place in the log.
+/// Why the gateway rejects a message instead of turning it into a command. Each variant maps to a FIX
+/// response.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Refusal {
     /// The message type is not supported: BusinessMessageReject (j), 380=3.
     Unsupported,
     /// A field is wrong: session Reject (3).
     Field(FieldError),
-    /// An id does not fit its field: session Reject (3) with what would fit.
+    /// An id or echoed field is too long or invalid: session Reject (3), with a text that explains the limit.
     Id(FieldError, String),
     /// The order is refused: ExecutionReport (8) with ExecType (150) 8.
     Order(RefusedOrder),
@@ -184,7 +191,7 @@ pub(crate) enum Refusal {
 /// Why the gateway refuses an order, a cancel or a replace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RefusalReason {
-    /// The request is not valid, for a reason that engines have too.
+    /// The request is invalid. The reason uses the engine's rejection codes.
     Invalid(RejectReason),
     /// The request is valid and may be accepted later: the exchange is overloaded or halted, or the session
     /// has exceeded its quota.
@@ -192,8 +199,8 @@ pub(crate) enum RefusalReason {
 }
 
 impl RefusalReason {
-    /// The reason in the terms of the log and of FIX. Both have none for an overload: the released code for
-    /// it is that of a full book.
+    /// Converts to the reason code used in the log and in FIX. Neither has a code for overload, so `BookFull`
+    /// is used, as in released versions.
     pub(crate) const fn to_reject_reason(self) -> RejectReason {
         match self {
             Self::Invalid(reason) => reason,
@@ -202,7 +209,7 @@ impl RefusalReason {
     }
 }
 
-/// The fields that an ExecutionReport (8) repeats of a refused order.
+/// The contents of the ExecutionReport (8) that rejects an order.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RefusedOrder {
     pub(crate) cl_ord_id: ClOrdId,
@@ -215,10 +222,11 @@ pub(crate) struct RefusedOrder {
 }
 
 impl RefusedOrder {
-    /// The most bytes of each field that travel with the command.
+    /// Each field is truncated to this many bytes when attached to the command.
     const MAX_VALUE: usize = 400;
 
-    /// Attaches it to the order, which the engine then refuses. Only the engine knows whether the ClOrdID is that of a live order.
+    /// Attaches this rejection to the order's command, so that the engine issues it. Only the engine knows
+    /// whether the ClOrdID belongs to a live order.
     pub(crate) fn attach_to(&self, attachments: &mut AttachmentBuffer) {
         attachments.add_with(AttachmentKind::Refusal, |bytes| {
             bytes.push(self.reason.to_reject_reason() as u8);
@@ -234,7 +242,7 @@ impl RefusedOrder {
         });
     }
 
-    /// What [`RefusedOrder::attach_to`] has attached.
+    /// Decodes the rejection stored by [`RefusedOrder::attach_to`], if there is one.
     pub(crate) fn attached(cl_ord_id: ClOrdId, attachments: Attachments<'_>) -> Option<Self> {
         let (reason, fields) =
             RejectReason::try_read_from_prefix(attachments.get(AttachmentKind::Refusal)?).ok()?;
@@ -252,7 +260,7 @@ impl RefusedOrder {
     }
 }
 
-/// The fields that an OrderCancelReject (9) repeats of a refused cancel or replace.
+/// The contents of the OrderCancelReject (9) that rejects a cancel or replace.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct RefusedCancel {
     pub(crate) cl_ord_id: ClOrdId,
@@ -268,8 +276,10 @@ impl From<FieldError> for Refusal {
     }
 }
 
-/// Reads an application message that agrees with the data dictionary. Message types that the session's
-/// version does not have are not supported. `self_trade` is for orders that name none. `attached` gets what travels beside the command.
+/// Parses an application message that has passed dictionary validation. Message types that do not exist in
+/// the session's FIX version are rejected as unsupported.
+///
+/// `self_trade` is the default self-trade prevention mode, and `attached` receives the command's attachments.
 pub(crate) fn read(
     message: &Message<'_>,
     (session, self_trade): (SessionId, SelfTrade),
@@ -286,7 +296,7 @@ pub(crate) fn read(
     if !version.dictionary().supports(message.msg_type()) {
         return Err(Refusal::Unsupported);
     }
-    // Engines with older rules do not know these commands.
+    // Under older rules versions, engines do not understand commands with extensions.
     let has_extensions = instruments.rules.commands_have_extensions();
     let is_poss_resend = has_extensions && message.flag(tags::POSS_RESEND);
     let extension = PossibleResend::Yes;
@@ -305,7 +315,8 @@ pub(crate) fn read(
                 Ok(Request::PossResend(PossResendRequest::New(Extended { body, extension })))
             }
             Ok(order) => Ok(Request::New(order)),
-            // The order may have been accepted before, and be live.
+            // The order is invalid now, but its original may have been accepted and still be live. Request
+            // its status instead of rejecting it.
             Err(Refusal::Order(refused)) if is_poss_resend => {
                 let terms = Terms::limit(InstrumentId::ALL, Side::Buy, Price(0), Qty(0));
                 let (cl_ord_id, account) = (refused.cl_ord_id, AccountId(0));
@@ -474,8 +485,8 @@ struct InstrumentFields<'m> {
 }
 
 impl InstrumentFields<'_> {
-    /// Instruments are known by their symbols here, and SecurityID (48) must not name another one. Ids of other sources, such as an ISIN,
-    /// are ignored.
+    /// Looks up the instrument by symbol, and fails if SecurityID (48) names a different one. Ids from other
+    /// sources, such as ISINs, are ignored.
     fn find<'i>(&self, instruments: &'i Instruments) -> Result<&'i Instrument, OrderProblem> {
         const EXCHANGE_SYMBOL: &[u8] = b"8";
         let is_other = |id: &&[u8]| {
@@ -494,7 +505,7 @@ impl InstrumentFields<'_> {
     }
 }
 
-/// Reads Account (1), if there is one. Accounts have numbers.
+/// Reads the optional Account (1), which must be a nonzero account number.
 fn read_account(message: &Message<'_>) -> Result<Result<Option<AccountId>, OrderProblem>, FieldError> {
     if message.get(tags::ACCOUNT).is_none() {
         return Ok(Ok(None));
@@ -515,7 +526,8 @@ fn read_side(message: &Message<'_>, rules: Rules) -> Result<Result<Side, OrderPr
         '1' => Ok(Side::Buy),
         '2' => Ok(Side::Sell),
         '5' | '6' if rules.has_attachments() => Ok(Side::Sell),
-        // The standard has more sides, which are not supported.
+        // A value outside the standard is a field error. A standard but unsupported side only rejects the
+        // order.
         other if !matches!(other, '3'..='9' | 'A'..='G') => {
             return Err(session::out_of_range(message, tags::SIDE));
         }
@@ -532,7 +544,8 @@ fn read_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Ref
     read_key(message, tag, message.required(tag)?, rules)
 }
 
-/// The key of an id or an account name. [`attachments::add_strings`] attaches the string.
+/// Converts an id or account name to its fixed-size key. [`attachments::add_strings`] attaches the full
+/// string separately.
 #[inline]
 fn read_key(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Refusal> {
     if value.len() <= ClOrdId::MAX
@@ -545,12 +558,13 @@ fn read_key(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Resu
         .map_err(|error| Refusal::Id(session::out_of_range(message, tag), format!("it {error}")))
 }
 
-/// Reads an id that its key must hold, since no string travels with it.
+/// Reads an id that must fit into its fixed-size key, because no full string is attached for it.
 fn read_short_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Refusal> {
     encode_id(message, tag, message.required(tag)?, rules)
 }
 
-/// The same for one value of a field, which may be in a group.
+/// Encodes an id that must fit into its fixed-size key. Takes the value explicitly, because it may come from
+/// a repeating group.
 #[inline]
 fn encode_id(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Refusal> {
     let problem = match ClOrdId::encode(value) {

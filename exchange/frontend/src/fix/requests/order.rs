@@ -1,7 +1,8 @@
-//! The terms of an order, which NewOrderSingle (D) and OrderCancelReplaceRequest (G) have in common. An order
-//! with an instruction that the exchange does not carry out is refused by the field's name: without the
-//! instruction it would do something else than its client wants. Fields that only describe an order are
-//! ignored.
+//! Parses the order terms shared by NewOrderSingle (D) and OrderCancelReplaceRequest (G).
+//!
+//! An order with an unsupported instruction is rejected, and the rejection names the field. Ignoring the
+//! instruction would make the order behave differently than the client intends. Purely descriptive fields are
+//! ignored. Prices and quantities are converted exactly and never rounded.
 
 use super::{OrderProblem, read_instrument};
 use crate::exchange::reference_data::{Instrument, Instruments};
@@ -14,17 +15,17 @@ use wire::event::RejectReason;
 use wire::text::Printable;
 use wire::{Money, Nanos, Price, Qty, Rules};
 
-/// What the terms of an order depend on, beside its message.
+/// The reference data and session defaults needed to parse an order's terms.
 #[derive(Clone, Copy)]
 pub(super) struct TermsContext<'a> {
     pub(super) instruments: &'a Instruments,
     pub(super) calendar: Option<&'a TradingCalendar>,
-    /// For an order that names none.
+    /// The self-trade prevention mode for orders that do not specify one.
     pub(super) self_trade: SelfTrade,
 }
 
-/// Reads the terms. A field that breaks the format is a [`FieldError`]; a well-formed order can still be
-/// refused.
+/// Parses an order's terms. The outer [`FieldError`] means a malformed field and leads to a session-level
+/// Reject. The inner error means that the message is well-formed but the order is invalid.
 pub(super) fn read_terms(
     message: &Message<'_>,
     side: Side,
@@ -90,7 +91,8 @@ fn unsupported<T>(text: String) -> Result<Result<T, OrderProblem>, FieldError> {
     Ok(Err((RejectReason::UnsupportedOrder, text)))
 }
 
-/// Reads OrdType (40) and TimeInForce (59). FIX 4.2 has order types of their own for the close.
+/// Reads OrdType (40) and TimeInForce (59). FIX 4.2 expresses on-close orders through OrdType instead of
+/// TimeInForce.
 fn read_kind(message: &Message<'_>) -> Result<Result<(OrderType, TimeInForce), OrderProblem>, FieldError> {
     let for_the_close = match (Version::of(message.begin_string()), message.char(tags::ORD_TYPE)?) {
         (Some(Version::Fix42), '5') => Some(OrderType::Market),
@@ -168,7 +170,7 @@ pub(super) fn read_self_trade(message: &Message<'_>) -> Result<Option<SelfTrade>
     })
 }
 
-/// Why this request cannot have a CashOrderQty (152), if it cannot.
+/// Returns the rejection text if CashOrderQty (152) is not allowed in this request.
 fn amount_problem(message: &Message<'_>, rules: Rules) -> Option<String> {
     let why = if !rules.has_attachments() {
         format!("is not supported before the exchange's rules {}", Rules::ATTACHMENTS_SINCE)
@@ -218,7 +220,7 @@ impl From<FieldError> for NumberError {
     }
 }
 
-/// A number field, and the reasons for which an order is refused for it.
+/// A numeric order field, with the rejection reason for each way in which it can be invalid.
 struct NumberField {
     tag: u32,
     name: &'static str,
@@ -270,7 +272,8 @@ struct NumberReader<'m> {
 }
 
 impl NumberReader<'_> {
-    /// A value that is no number is the field's fault, one that is too fine or too large the order's.
+    /// Parses a field as a scaled integer. A non-numeric value is a field error. A missing, too precise or
+    /// too large value rejects the order.
     fn scaled(&self, field: &NumberField, decimals: u8) -> Result<i64, NumberError> {
         let Some(text) = self.message.get(field.tag) else {
             let text = format!("{} is missing: this kind of order needs it", field.name);
@@ -306,20 +309,21 @@ impl NumberReader<'_> {
         Ok(Qty(u64::try_from(qty).map_err(|_| session::out_of_range(self.message, field.tag))?))
     }
 
-    /// 0 without the field.
+    /// Parses an optional quantity. An absent field yields 0.
     fn optional_qty(&self, field: &NumberField) -> Result<Qty, NumberError> {
         if self.message.get(field.tag).is_none() { Ok(Qty(0)) } else { self.qty(field) }
     }
 }
 
-/// Values of ExecInst (18) that hold for every order here, and post only (6): not held, held, OK to cross, do
-/// not increase, do not reduce, reinstate on system failure, reinstate on trading halt, non-negotiable.
+/// The accepted values of ExecInst (18). Only post only (6) has an effect. The others already describe every
+/// order here: not held, held, OK to cross, do not increase, do not reduce, reinstate on system failure,
+/// reinstate on trading halt, non-negotiable.
 const SUPPORTED_EXEC_INSTS: &[u8] = b"156BEFHJN";
 
-/// Fields that are not supported with any value.
+/// Returns the field's name if `tag` is unsupported regardless of its value.
 const fn unsupported_field(tag: u32) -> Option<&'static str> {
     Some(match tag {
-        // These select another instrument than the symbol alone.
+        // Fields that identify an instrument by more than its symbol.
         65 => "SymbolSfx",
         200 => "MaturityMonthYear",
         201 => "PutOrCall",
@@ -328,7 +332,7 @@ const fn unsupported_field(tag: u32) -> Option<&'static str> {
         206 => "OptAttribute",
         541 => "MaturityDate",
         667 => "ContractSettlMonth",
-        // These ask for another settlement.
+        // Fields that change how the trade is settled.
         64 => "SettlDate",
         192 => "OrderQty2",
         193 => "SettlDate2",
@@ -342,12 +346,12 @@ const fn unsupported_field(tag: u32) -> Option<&'static str> {
         917 => "EndDate",
         918 => "AgreementCurrency",
         919 => "DeliveryType",
-        // These ask for another quantity.
+        // Fields that change how the quantity is determined.
         516 => "OrderPercent",
         210 => "MaxShow",
         232 => "NoStipulations",
         77 => "PositionEffect",
-        // These ask for another price.
+        // Fields that change how the price is determined.
         211 => "PegOffsetValue",
         835 => "PegMoveType",
         836 => "PegOffsetType",
@@ -382,9 +386,9 @@ const fn unsupported_field(tag: u32) -> Option<&'static str> {
     })
 }
 
-/// Returns why an order is refused for an instruction; `None` if all are supported.
+/// Returns the rejection for the order's first unsupported instruction, if any.
 fn unsupported_instruction(message: &Message<'_>, instrument: &Instrument) -> Option<OrderProblem> {
-    // These are in nearly every order, and are no instructions.
+    // Skip the tags that appear in nearly every order and need no check here.
     let is_usual =
         |tag: &u32| matches!(tag, 1 | 8..=11 | 34 | 35 | 38 | 40 | 41 | 44 | 49 | 52 | 54..=56 | 59 | 60);
     let mut others = message.fields().filter(|(tag, _)| !is_usual(tag));
@@ -417,7 +421,7 @@ fn instruction_problem(
         EFFECTIVE_TIME => {
             let sent = message.get(tags::SENDING_TIME).and_then(timestamp::parse);
             let begins = timestamp::parse(value);
-            // An order that is effective already is like any other.
+            // Accept an EffectiveTime that has already passed, since it changes nothing.
             (begins > sent)
                 .then(|| "EffectiveTime(168) is not supported: an order takes effect on arrival".to_owned())
         }
@@ -432,7 +436,7 @@ fn instruction_problem(
         }
         QTY_TYPE if value != b"0" => Some(format!("QtyType(854)={shown} is not supported: use 0 (units)")),
         FOREX_REQ if value == b"Y" => Some("ForexReq(121)=Y is not supported".to_owned()),
-        // The trading session of an instrument goes by its symbol.
+        // An instrument's TradingSessionID is its symbol.
         tags::TRADING_SESSION_ID if value != instrument.symbol.as_bytes() => Some(format!(
             "TradingSessionID(336)={shown} is not supported: use TimeInForce(59) for the auctions"
         )),

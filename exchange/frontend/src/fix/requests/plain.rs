@@ -1,5 +1,8 @@
-//! Reads the usual limit orders, cancels and replaces from a [`PlainOrder`]. Whatever else a message asks for, and every reason to refuse it,
-//! is left to [`super::read`].
+//! The fast path for ordinary limit orders, cancels and replaces, which converts a [`PlainOrder`] directly
+//! into a request.
+//!
+//! It never rejects anything. Unusual or invalid messages fall back to [`super::read`], so a message has the
+//! same result on either path.
 
 use super::Request;
 use crate::exchange::reference_data::{DefaultAccounts, Instrument, Instruments};
@@ -7,7 +10,8 @@ use fix::{PlainOrder, decimal};
 use wire::command::{CancelOrder, NewOrder, ReplaceOrder, SelfTrade, Side, Terms, TimeInForce};
 use wire::{AccountId, AttachmentBuffer, ClOrdId, Price, Qty, Rules, SessionId};
 
-/// What looks like a short ClOrdID (11) in bytes that are not parsed yet.
+/// Scans unparsed input for probable short ClOrdID (11) values. They are only used for prefetching, so false
+/// matches are harmless.
 pub(crate) fn likely_ids(bytes: &[u8]) -> impl Iterator<Item = ClOrdId> {
     const TAG: &[u8] = b"\x0111=";
     memchr::memmem::find_iter(bytes, TAG).filter_map(|at| {
@@ -16,7 +20,8 @@ pub(crate) fn likely_ids(bytes: &[u8]) -> impl Iterator<Item = ClOrdId> {
     })
 }
 
-/// The request that [`super::read`] would return, with the same attachments; or `None`.
+/// Returns the same request and attachments as [`super::read`] would, or `None` if the message needs the
+/// general parser.
 #[inline]
 pub(crate) fn read_plain(
     order: &PlainOrder<'_>,
@@ -58,7 +63,7 @@ pub(crate) fn read_plain(
     })
 }
 
-/// The key of an id. Attaches the id if the key does not hold it.
+/// Converts an id to its fixed-size key, and attaches the full string if the key cannot hold it.
 #[inline]
 fn read_key(id: &[u8], rules: Rules, attached: &mut AttachmentBuffer) -> Option<ClOrdId> {
     if id.len() <= ClOrdId::MAX {

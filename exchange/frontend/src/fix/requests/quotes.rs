@@ -1,4 +1,4 @@
-//! MassQuote (i) and QuoteCancel (Z).
+//! Parses MassQuote (i) and QuoteCancel (Z) messages.
 
 use super::order::{TermsContext, read_self_trade};
 use super::{InstrumentFields, Refusal, RefusedQuery, encode_id, read_account, read_short_id};
@@ -24,7 +24,7 @@ pub(crate) struct QuoteRequest {
 }
 
 impl QuoteRequest {
-    /// There are at most [`MAX_QUOTES`] entries.
+    /// Attaches `entries` to the command. The caller must pass at most [`MAX_QUOTES`].
     pub(crate) fn attach(
         command: MassQuote,
         entries: &[QuoteEntry],
@@ -34,7 +34,7 @@ impl QuoteRequest {
         Self { command, entries: entries.len() as u32 }
     }
 
-    /// Whether it only reduces risk.
+    /// Whether the request places no quotes, and is therefore treated as reducing risk.
     pub(crate) fn is_cancel(&self) -> bool {
         self.command.action != QuoteAction::Quote
     }
@@ -47,7 +47,7 @@ struct EntryFields<'m> {
     id: ClOrdId,
     instrument: InstrumentFields<'m>,
     currency: Option<&'m [u8]>,
-    /// Of the bid and of the offer.
+    /// The bid and offer prices, in that order.
     prices: [Option<&'m [u8]>; 2],
     sizes: [Option<&'m [u8]>; 2],
 }
@@ -113,7 +113,8 @@ pub(super) fn read(
     Ok(QuoteRequest::attach(command, &entries, attached))
 }
 
-/// An instruction without which the quotes would do something else than their client wants.
+/// Returns a rejection text if the message has an unsupported instruction. Ignoring one would make the quotes
+/// behave differently than the client intends.
 fn unsupported(message: &Message<'_>) -> Option<&'static str> {
     message.fields().find_map(|(tag, value)| match (tag, value) {
         (tags::VALID_UNTIL_TIME | tags::QUOTE_SET_VALID_UNTIL_TIME, _) => {
@@ -151,7 +152,8 @@ fn protection(message: &Message<'_>) -> Result<Protection, FieldError> {
     }
 }
 
-/// Attaches the limits on quantities, and when quotes are pulled. Returns whether the message has any of these.
+/// Attaches the market-maker protection's quantity limits and the pull-at-halt and pull-on-disconnect
+/// settings. Returns whether the message has any of these.
 fn attach_settings(message: &Message<'_>, to: &mut AttachmentBuffer) -> Result<bool, FieldError> {
     let before = to.get().bytes().len();
     let limits = QUANTITY_LIMITS.map(|tag| message.get(tag));
@@ -177,7 +179,8 @@ fn attach_settings(message: &Message<'_>, to: &mut AttachmentBuffer) -> Result<b
     Ok(to.get().bytes().len() > before)
 }
 
-/// The dictionary has checked that each set and each entry begins with its first field.
+/// Collects the fields of each quote entry. Relies on dictionary validation, which ensures that each set and
+/// entry starts with its delimiter field.
 fn entry_fields<'m>(
     message: &Message<'m>,
     action: QuoteAction,
@@ -216,7 +219,8 @@ fn entry_fields<'m>(
 }
 
 impl EntryFields<'_> {
-    /// The engine rejects an invalid entry, since that cancels the earlier quotes too.
+    /// Builds the quote entry. An invalid entry is still forwarded, with a rejection code, because rejecting
+    /// it must also cancel the earlier quotes in the engine.
     fn entry(&self, instruments: &Instruments) -> QuoteEntry {
         let instrument = instruments.find_symbol(self.instrument.symbol);
         let name = EntryName {
@@ -254,7 +258,7 @@ impl EntryFields<'_> {
     }
 }
 
-/// 0 without the field.
+/// Parses an optional decimal into a scaled integer. An absent field yields 0.
 fn scaled(
     text: Option<&[u8]>,
     decimals: u8,

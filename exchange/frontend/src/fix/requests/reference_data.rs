@@ -1,4 +1,5 @@
-//! SecurityListRequest (x), SecurityDefinitionRequest (c) and TradingSessionStatusRequest (g).
+//! Parses SecurityListRequest (x), SecurityDefinitionRequest (c) and TradingSessionStatusRequest (g)
+//! messages.
 
 use super::{Refusal, RefusedQuery};
 use crate::exchange::reference_data::Instruments;
@@ -19,14 +20,14 @@ pub(crate) struct ReferenceDataRequest {
     pub(crate) wants_full_terms: bool,
 }
 
-/// The same in the binary protocol.
+/// A reference data request in the binary protocol.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum DefinitionsRequest {
-    /// Numbers and decimals, from this instrument on.
+    /// Requests instrument ids and decimal places, starting at this instrument.
     Numbers(InstrumentId),
-    /// Tick tables, bands and corridors, from this instrument on.
+    /// Requests tick tables, price bands and corridors, starting at this instrument.
     Markets(InstrumentId),
-    /// Begins or ends the reports of phases.
+    /// Subscribes to trading phase changes (true) or unsubscribes (false).
     Phases(bool),
 }
 
@@ -63,7 +64,8 @@ pub(crate) enum InstrumentFilter {
     Unsupported,
 }
 
-/// Reads the id of a request that the gateway answers by itself: no other node has to read it.
+/// Reads the id of a request that the gateway answers itself. No other node sees the id, so long ids are
+/// allowed whatever rules version is active.
 fn read_short_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Refusal> {
     super::read_short_id(message, tag, wire::Rules::LONG_IDS_SINCE)
 }
@@ -91,7 +93,7 @@ pub(super) fn securities(
         b"1" | b"2" | b"3" => InstrumentFilter::Unsupported,
         _ => return Err(session::out_of_range(message, tags::SECURITY_LIST_REQUEST_TYPE).into()),
     };
-    // There are no updates of the list: new instruments are rare.
+    // Subscriptions to the security list are not supported, because new instruments are rare.
     let instruments = if subscription(message)? == Some(SubscriptionType::Subscribe) {
         InstrumentFilter::Unsupported
     } else {
@@ -124,7 +126,8 @@ pub(super) fn definition(
     })
 }
 
-/// Each instrument has a trading session, whose id is the symbol.
+/// Parses a TradingSessionStatusRequest (g). Each instrument has its own trading session, whose id is its
+/// symbol.
 pub(super) fn phase(
     message: &Message<'_>,
     instruments: &Instruments,

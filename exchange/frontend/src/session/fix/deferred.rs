@@ -1,18 +1,23 @@
-//! Cancels between rejected orders. The [record of the rejections](super::refusal_log) must go before each later command, and a record
-//! for each cancel would cost more than the rejections save. So the cancels that arrive together follow one record.
+//! Batches cancels that are interleaved with rejected orders.
 //!
-//! They are sent before the session's next other command or output, and before another session has its turn.
+//! The [record of the rejections](super::refusal_log) must precede any later command of the session. Writing
+//! one record per cancel would cost more than rejecting the orders saves, so cancels that arrive together are
+//! deferred and sent after a single record.
+//!
+//! Deferred cancels are sent before the session's next other command or output, and before any other session
+//! is processed.
 
 use crate::exchange::used_ids::{RequestIds, send_checked};
 use crate::fix::requests::Request;
 use crate::session::{ClientSessions, Out};
 use wire::Nanos;
 
-/// Room for what one more request may add: a cancel or a record.
+/// Command window slots reserved for what the next request may add: a cancel or a rejection record.
 const SPARE_COMMANDS: usize = 2;
 
 impl ClientSessions {
-    /// Keeps an accepted request for [`ClientSessions::send_deferred`], if it is such a cancel.
+    /// Queues the request for [`ClientSessions::send_deferred`] if it is a FIX cancel that follows unrecorded
+    /// rejections. Returns whether it was queued.
     #[inline]
     pub(in crate::session) fn defer(&mut self, index: usize, request: &Request, ids: RequestIds) -> bool {
         let (Request::Cancel(cancel), client) = (request, &self.clients[index]) else { return false };
@@ -27,7 +32,8 @@ impl ClientSessions {
         is_deferred
     }
 
-    /// Whether all that waits could still be sent after the next request. A deferred cancel can no longer be rejected.
+    /// Whether all deferred cancels and rejection records would still fit into the command window after one
+    /// more request. They must fit, because a deferred cancel can no longer be rejected.
     pub(super) fn has_room_to_defer(&self, index: usize) -> bool {
         let waiting = self.work.deferred.len() + self.clients[index].fix.session.outbox().waiting_records();
         let admission = &self.commands.admission;
@@ -47,7 +53,8 @@ impl ClientSessions {
         }
         let fix = &mut self.clients[index].fix;
         if fix.last_request > fix.last_forwarded {
-            // The requests after the last cancel count as received with the next record, even if that stays empty.
+            // Requests rejected after the last cancel are not yet marked as received in the log. Start
+            // another record to do that, even if it stays empty.
             fix.session.outbox_mut().begin_record(now);
         }
     }

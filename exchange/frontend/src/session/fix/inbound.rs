@@ -1,4 +1,8 @@
-//! What a client sends in FIX. Its new requests continue in [`crate::session::requests`]; those that come again are decided here.
+//! Handles a client's inbound FIX messages.
+//!
+//! New requests are passed to [`crate::session::requests`]. Retransmitted requests are screened here first,
+//! so that a request is not executed twice, after a gateway may have rejected it, or after its trading day
+//! has ended.
 
 use super::poss_dup::{IdRetention, PossDupRequest, refused_upto};
 use crate::exchange::used_ids::RequestIds;
@@ -11,45 +15,47 @@ use fix::{Message, tags};
 use wire::event::RejectReason;
 use wire::{ClOrdId, Nanos};
 
-/// Before rules 6 a gateway's refusals stand in no log, and one may be what a client has missed. Then so many of the client's messages
-/// are asked for again.
+/// Before rules version 6, gateway rejections are not recorded in the log and cannot be resent by another
+/// gateway. When a client may have missed one, ask it to resend this many of its latest messages.
 const REQUESTS_ASKED_AGAIN: u64 = 128;
 
-/// Text (58) for a request that was in flight when a gateway died, and comes again.
+/// Text (58) for a resent request that was in flight when a gateway failed.
 const ORPHANED: &str = "not executed: the gateway failed while the request was in flight; resend it";
 
-/// Text (58) for an order, replace or mass quote of a former day that comes again.
+/// Text (58) for a resent order, replace or mass quote from an earlier trading day.
 const DAY_OVER: &str =
     "its trading day is over: it was sent before the present one began; resend it if it is still wanted";
 
-/// The same under another number (97=Y): it may have been executed on that day.
+/// Text (58) for a PossResend (97=Y) request from an earlier trading day, on which it may have been executed.
 const FORMER_DAY: &str = "it may have been sent before, on a trading day that is over, and is not done now: the reports of that day say what became of it; \
                           send it without PossResend(97) if it is still wanted";
 
-/// Text (58) for a request to the ledger that comes again after it went to another gateway.
+/// Text (58) for a resent ledger request that first went to another gateway.
 const LEDGER_RESENT: &str = "it went to another gateway, and is not done because of this message; resend it with the same LedgerReqID(5001): \
                              it is executed once, and you learn its outcome";
 
-/// Text (58) for a mass quote that comes again after it went to another gateway.
+/// Text (58) for a resent mass quote that first went to another gateway.
 const QUOTES_RESENT: &str =
     "it went to another gateway, and is not executed again: send the current quotes, or cancel them";
 
 /// Whether a request was sent before, and must not be executed as a new one.
 enum Resubmission {
     No,
-    /// Another gateway received it first, or it is older than the session's numbers. The engine knows what
-    /// became of it, if it has an id.
+    /// Another gateway received the request first, or it predates the last sequence number reset. If it has
+    /// an id, the engine can be asked for its outcome.
     PossDup(Option<PossDupRequest>),
-    /// It was in flight to a gateway that died.
+    /// The request was in flight to a gateway that failed.
     Orphaned,
-    /// It is for a trading day that is over.
+    /// The request is for a trading day that has ended.
     FormerDay,
-    /// The same, and the client may have sent it on that day under another number.
+    /// The request is for a trading day that has ended, and has PossResend (97) set: the client may have sent
+    /// it on that day under another sequence number.
     FormerDayResend,
 }
 
 impl Resubmission {
-    /// `uncertain_below` and `orphaned_below` are those of the client's session.
+    /// Classifies a request. `uncertain_below` and `orphaned_below` are the MsgSeqNum thresholds from the
+    /// client's `FixSession`.
     fn of(
         now: Nanos,
         message: &Message<'_>,
@@ -73,7 +79,8 @@ impl Resubmission {
     }
 }
 
-/// Whether a request that adds to an order or quote for the day was first sent before the present day began.
+/// Whether this is a resent day order, replace or quote that was first sent before the current trading day
+/// began.
 fn is_of_former_day(request: &Request, message: &Message<'_>, day_began: Nanos) -> bool {
     let sent_at = match (message.is_poss_dup(), message.flag(tags::POSS_RESEND)) {
         (true, _) => tags::ORIG_SENDING_TIME,
@@ -84,7 +91,8 @@ fn is_of_former_day(request: &Request, message: &Message<'_>, day_began: Nanos) 
 }
 
 impl ClientSession {
-    /// Whether it has questions that the engine would answer. After the session's end they wait for the next Logon.
+    /// Whether status queries for PossDup requests are queued and the engine would answer them. Once the
+    /// session has ended, they wait for the next Logon.
     pub(super) fn can_ask(&self) -> bool {
         let ownership = &self.core.ownership;
         self.fix.has_questions() && (ownership.is_open_at_exchange || ownership.queued_logout.is_some())
@@ -92,7 +100,8 @@ impl ClientSession {
 }
 
 impl ClientSessions {
-    /// Carries out what a client's FIX session wants done. Returns false if it has sent too much since the last delivery mark.
+    /// Drains the FIX session's outputs and acts on each. Returns false if the session has sent too many
+    /// messages since the last committed delivery watermark.
     pub(in crate::session) fn process_fix(&mut self, now: Nanos, index: usize, out: Out<'_>) -> bool {
         loop {
             if !self.work.deferred.is_empty() && !self.has_room_to_defer(index) {
@@ -192,7 +201,8 @@ impl ClientSessions {
         true
     }
 
-    /// Tells the log which requests were refused here before another gateway took the session.
+    /// Records in the log how far this gateway had rejected requests before another gateway took over the
+    /// session.
     #[inline]
     pub(in crate::session) fn send_refused_upto(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
@@ -238,7 +248,7 @@ impl ClientSessions {
             (Resubmission::PossDup(request), _) => {
                 request.into_iter().for_each(|request| self.queue_poss_dup(now, index, request));
             }
-            // A dead gateway may have answered it by itself, so it is not executed late.
+            // The failed gateway may already have rejected this request, so it must not be executed now.
             (Resubmission::Orphaned, Ok(request)) => {
                 self.refuse_too_late(now, index, &request, (4, ORPHANED));
             }
@@ -274,7 +284,8 @@ impl ClientSessions {
         reports::refuse_order(&mut fix.session, now, &id, refused, core.attached.get());
     }
 
-    /// `why` has the BusinessRejectReason (380) for requests that are no new order.
+    /// Rejects a resent request that is too late to execute. `why` holds the BusinessRejectReason (380),
+    /// which new orders do not use, and the text.
     fn refuse_too_late(&mut self, now: Nanos, index: usize, request: &Request, why: (u64, &str)) {
         let Some(order) = request.new_order() else { return self.reject(now, index, request.id(), why) };
         let (attached, reason) =
@@ -311,10 +322,11 @@ impl ClientSessions {
 
     // -- possible duplicates --------------------------------------------------------------------------------
 
-    /// Queues a question about a request that the client has sent again. Without the ids of that time the
-    /// engine cannot answer.
+    /// Queues a status query for a resent request. The request is ignored if the engine has already dropped
+    /// the ids of its trading day.
     fn queue_poss_dup(&mut self, now: Nanos, index: usize, request: PossDupRequest) {
-        // No gateway has sent an id to the exchange that other nodes cannot read.
+        // If the active rules do not allow this form of id, no gateway can have forwarded the request, and
+        // other nodes could not read the query.
         let is_known = request.is_allowed_by(self.exchange.instruments.rules);
         if is_known && request.id_retention(self.exchange.ids_known_since) != IdRetention::Dropped {
             let fix = &mut self.clients[index].fix;
@@ -326,8 +338,8 @@ impl ClientSessions {
         }
     }
 
-    /// Asks the engine about requests that clients have sent again. After the death of a gateway there are
-    /// many, so the questions take no more than a quarter of the commands in flight.
+    /// Sends the queued status queries for resent requests. A gateway failure produces many, so they are
+    /// limited to a quarter of the command window.
     pub(in crate::session) fn ask_about_poss_dups(&mut self, now: Nanos, out: Out<'_>) -> usize {
         let mut work = 0;
         while self.commands.admission.in_flight() * 4 < self.commands.admission.limit()
@@ -343,7 +355,8 @@ impl ClientSessions {
         work
     }
 
-    /// A question counts the client's earlier messages as received, so the records of their answers go first.
+    /// Sends the next rejection record or, if none is left, the next status query. Records go first because a
+    /// query marks the client's earlier messages as received.
     #[cold]
     pub(super) fn send_record_or_question(&mut self, now: Nanos, index: usize, counts: bool, out: Out<'_>) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
@@ -362,17 +375,18 @@ impl ClientSessions {
         self.quotas.handle_sent(self.commands.admission.numbered(), index, false);
     }
 
-    /// Refuses the requests that the client has sent again, and that the engine does not know or cannot look up.
+    /// Rejects the resent requests that the engine does not know or could not look up.
     pub(in crate::session) fn refuse_unknown_poss_dups(&mut self, now: Nanos, index: usize) {
         while let Some(request) = self.clients[index].fix.poss_dup.poll_unknown() {
-            // If the day has ended before the engine was asked, it has dropped the ids of executed orders too.
+            // If the day ended before the query ran, the engine has also dropped the ids of executed orders,
+            // so "unknown" proves nothing.
             let retention = request.id_retention(self.exchange.ids_known_since);
             if retention == IdRetention::Dropped {
                 continue;
             }
             let (id, order) =
                 (self.next_report_id(), request.refused_order().filter(|_| retention == IdRetention::Kept));
-            // Another gateway may have sent the client a refusal.
+            // Set PossResend, because another gateway may already have rejected this request.
             self.clients[index].fix.write_for_event(true, |session| match order {
                 Some(refused) => reports::refuse_order(session, now, &id, &refused, request.strings.get()),
                 None => request.refuse(session, now, retention),
@@ -386,7 +400,8 @@ impl ClientSessions {
 
     // -- resends --------------------------------------------------------------------------------------------
 
-    /// Continues a resend in the next cycle: other clients are served in between, and a client that does not read gets no more.
+    /// Schedules the next chunk of a resend for the next duty cycle, so that other clients are served in
+    /// between. The resend pauses while sending is blocked.
     #[inline]
     pub(in crate::session) fn queue_resend(&mut self, index: usize) {
         let client = &self.clients[index];

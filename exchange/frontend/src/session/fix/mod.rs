@@ -1,4 +1,6 @@
-//! A session's part in FIX: its message numbers, and what it keeps to send messages again.
+//! The FIX state of a session: its sequence numbers, its resend store, and what it needs to continue a
+//! session that another gateway served. The `fix` crate implements the session protocol; this module adds
+//! failover between gateways.
 
 mod deferred;
 mod inbound;
@@ -18,31 +20,37 @@ use std::fmt;
 use wire::event::SessionNumbers;
 use wire::{AttachmentKind, Event, FrameError, Nanos, ReportSeq};
 
-/// Messages that may wait during a resend. The outbox has room for twice as many.
+/// The maximum number of new messages that may queue up during a resend. The effective limit is at most half
+/// of the outbox's capacity.
 const MAX_WAITING: usize = 1_024;
 
 pub(crate) struct FixSession {
     pub(super) session: Session<RecordingOutbox>,
-    /// Messages that may wait while others are resent.
+    /// How many new messages may queue up during a resend before report delivery pauses.
     max_waiting: usize,
-    /// MsgSeqNum (34) of a Logon that resets both numbers; 0 for any other.
+    /// The MsgSeqNum (34) of the latest Logon if it reset the sequence numbers, otherwise 0.
     pub(super) reset_logon_seq: u64,
-    /// Logons that were refused while this gateway did not own the session. Each Logout took a number.
+    /// The number of Logons rejected while this gateway did not own the session. Each rejection's Logout
+    /// consumed an outbound sequence number.
     refused_logons: u64,
-    /// How far other gateways had served the client when this one became the owner, and the last report before that.
+    /// The delivery watermark inherited from the previous owner, and the last report number before the
+    /// takeover.
     inherited: (DeliveryMark, ReportSeq),
     pub(super) recall: Option<MessageRecall>,
-    /// Requests below this number went to a gateway that died, and its answers are not known.
+    /// Requests below this MsgSeqNum were sent to a gateway that failed, so its responses are unknown.
     orphaned_below: u64,
-    /// Requests below this number came to the exchange, or were refused by another gateway. The engine knows which.
+    /// Requests below this MsgSeqNum either reached the exchange or were rejected by another gateway. Only
+    /// the engine can tell which.
     uncertain_below: u64,
     poss_dup: PossDupRequests,
     /// MsgSeqNum (34) and MsgType (35) of the last request.
     last_request: u64,
     last_type: Vec<u8>,
-    /// MsgSeqNum (34) of the last request that was sent to the exchange. The requests after it were refused here.
+    /// MsgSeqNum (34) of the last request that was sent to the exchange. The requests after it were refused
+    /// here.
     last_forwarded: u64,
-    /// Another gateway owns the session, and the log does not know yet that requests up to this number were refused here.
+    /// Set after losing the session to another gateway: the MsgSeqNum up to which requests were rejected
+    /// here, still to be recorded in the log.
     refused_upto: Option<u64>,
 }
 
@@ -65,7 +73,8 @@ impl FixSession {
         }
     }
 
-    /// Continues the numbers that the log shows. `taken_over` is the report of the logon, if another gateway had the session.
+    /// Resumes from the sequence numbers recorded in the log. `taken_over` is the logon's report number if
+    /// the session's owner has changed.
     pub(super) fn continue_numbers(&mut self, numbers: &SessionNumbers, taken_over: Option<ReportSeq>) {
         if let Some(opened) = taken_over {
             let next_out = numbers.numbered + self.refused_logons + 1;
@@ -75,44 +84,47 @@ impl FixSession {
             self.inherited = (mark, ReportSeq(opened.0.saturating_sub(1)).max(mark.report));
             self.uncertain_below = numbers.next_client_seq.into();
         } else {
-            // The log may count more numbers as used than were. It would ignore lower ones.
+            // The log may overestimate the outbound sequence numbers used, and would ignore lower ones, so
+            // skip ahead to match it.
             self.session.resume(self.session.next_in(), self.session.next_out().max(numbers.numbered + 1));
         }
         self.orphaned_below = numbers.orphaned_below.into();
         if numbers.next_client_seq == 1 {
-            // The numbers were reset. Requests that the client sent before are not new ones.
+            // The sequence numbers were reset. Requests sent before the reset must not be treated as new.
             self.uncertain_below = self.reset_logon_seq.max(self.orphaned_below);
         }
     }
 
-    /// Another gateway owns the session. It asks for the requests that are open here.
+    /// Drops the request state when this gateway loses the session. The new owner asks the client to resend
+    /// the unresolved requests.
     pub(super) fn release(&mut self) {
         self.refused_upto = (self.last_request > self.last_forwarded).then_some(self.last_request);
         (self.last_request, self.last_forwarded) = (0, 0);
         self.poss_dup = PossDupRequests::default();
     }
 
-    /// What earlier requests have left open is void, since the numbers are others now.
+    /// Discards the state of earlier requests, because their sequence numbers no longer apply.
     pub(super) fn forget_requests(&mut self) {
         self.poss_dup = PossDupRequests::default();
         (self.last_request, self.last_forwarded, self.refused_logons, self.refused_upto) = (0, 0, 0, None);
     }
 
-    /// The last request was sent to the exchange.
+    /// Records that the most recent request was forwarded to the exchange.
     pub(super) fn handle_forwarded(&mut self) {
         self.last_forwarded = self.last_request;
     }
 
-    /// Whether the engine is still to be asked about requests that the client has sent again.
+    /// Whether any resent request still needs a status query to the engine.
     pub(super) fn has_questions(&self) -> bool {
         self.poss_dup.has_queued()
     }
 
     pub(super) fn refuse_logon(&mut self, now: Nanos, ownership: &Ownership, text: &str) {
         self.refused_logons += u64::from(!ownership.is_owned);
-        // An owner whose logon has no answer may be cut off, and may have been replaced.
+        // If the logon command is unanswered, this gateway may be partitioned and may have lost the session,
+        // so its sequence numbers cannot be trusted.
         let knows_numbers = ownership.is_owned && ownership.logon_requested_at.is_none();
-        // This fails if the client is gone, and then needs no answer.
+        // This fails only if the client has disconnected, in which case no reply is needed.
         let _ = if knows_numbers {
             self.session.refuse_logon(now, Some(format_args!("{text}")))
         } else {
@@ -120,7 +132,8 @@ impl FixSession {
         };
     }
 
-    /// Answers the last request with a BusinessMessageReject (j), also if it was held until its connection had ended.
+    /// Rejects the most recent request with a BusinessMessageReject (j). This works even if the connection
+    /// closed while the request was held.
     pub(super) fn reject_request(&mut self, now: Nanos, reason: u64, id: &str, text: impl fmt::Display) {
         if !self.session.business_reject_current(now, reason, id, format_args!("{text}")) {
             self.session.send(now, msg_type::BUSINESS_MESSAGE_REJECT, |f| {
@@ -139,7 +152,8 @@ impl FixSession {
         self.session.resend_backlog() > self.max_waiting
     }
 
-    /// `is_uncertain`: another gateway may have reported the event too.
+    /// Writes the FIX report for an event, if it needs one. `is_uncertain` sets PossResend (97), for events
+    /// that another gateway may already have reported.
     pub(super) fn report(
         &mut self,
         now: Nanos,
@@ -153,7 +167,8 @@ impl FixSession {
         Ok(())
     }
 
-    /// Writes a message that the next gateway can rebuild from an event, so it is not recorded.
+    /// Runs `write` with rejection recording paused, for messages that another gateway can rebuild from an
+    /// event.
     #[inline]
     fn write_for_event<R>(
         &mut self,
@@ -169,7 +184,8 @@ impl FixSession {
     }
 }
 
-/// Compact events and holdings answer requests of the binary protocol. In FIX the transfers of one event would share an ExecID.
+/// Whether the event can be reported over FIX. Compact events and holdings only answer binary requests. In
+/// FIX, all transfers of such an event would share one ExecID.
 fn is_for_fix(event: &Event<'_>) -> bool {
     event.header().kind != wire::event::compact::KIND
         && event.attachments().get(AttachmentKind::FirstHolding).is_none()

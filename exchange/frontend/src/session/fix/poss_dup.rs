@@ -1,10 +1,11 @@
-//! Requests with PossDupFlag (43=Y) that are not executed as new ones: another gateway received them first,
-//! or they are older than the session's numbers.
+//! Resolves PossDup (43=Y) requests that must not be executed, because another gateway received them first or
+//! they predate the last sequence number reset.
 //!
-//! The gateway asks the engine what became of each. If the engine knows no order or request of that id, the
-//! client is told that nothing was done: the request never reached the exchange, or was refused. That answer
-//! is final. The question stands in the log after the Logon that gave this gateway the session, and from
-//! there on the engine refuses requests that come through another gateway.
+//! The gateway sends the engine a status query for each. If the engine does not know the id, the request was
+//! rejected or never reached the exchange, and the client is told that it had no effect.
+//!
+//! That response is final. The query is sequenced after the logon that gave this gateway the session, and
+//! from that logon on the engine rejects the session's requests from other gateways.
 
 use crate::fix::requests::{RefusalReason, RefusedOrder};
 use fix::tags::{self, msg_type};
@@ -18,13 +19,14 @@ use wire::{AttachmentBuffer, ClOrdId, InstrumentId, Nanos, Rules, SessionId};
 /// OrdStatusReqID (790) of the gateway's own status requests, by which it recognises the answers.
 const OWN_REQUEST_ID: &[u8] = b"~gateway~";
 
-/// A client's clock may be this far from the gateway's, as for SendingTime (52).
+/// The maximum tolerated skew between client and gateway clocks, the same as for SendingTime (52).
 const MAX_CLOCK_DIFFERENCE: Nanos = Nanos(120 * Nanos::SECOND.0);
 
-/// Time stamps of whole seconds are this inexact.
+/// The maximum error of a timestamp that has only whole seconds.
 const MAX_STAMP_ERROR: Nanos = Nanos::SECOND;
 
-/// Requests of a client that wait for their question. Beyond that the oldest are answered without one.
+/// The maximum number of queued status queries per client. On overflow, the oldest request is answered with
+/// "outcome unknown".
 const MAX_QUEUED: usize = 4_096;
 
 /// Text (58) for a request that the engine does not know. The engine keeps no ids of refused requests, so the
@@ -39,16 +41,16 @@ const NOT_DONE_TODAY: &str = "nothing was done since this trading day began: res
 const UNKNOWN_OUTCOME: &str =
     "it was sent to another gateway, and is not done again; ask for the open orders to see its outcome";
 
-/// Text (58) for a request of which the engine has forgotten the id, if it had it, while this gateway's index of used ids
-/// is behind.
+/// Text (58) for a request whose outcome cannot be determined: the engine may have evicted its id, and this
+/// gateway's used-id index is lagging.
 const UNCHECKED: &str = "it was sent to another gateway, and is not done again; its outcome cannot be looked up at the moment: ask for the order's status";
 
 fn own_request_id() -> ClOrdId {
     ClOrdId::new(OWN_REQUEST_ID).expect("printable and short")
 }
 
-/// A question that the engine refuses. It tells the engine that a gateway has answered the client's requests up to this number, so that
-/// they are not executed when they are sent again.
+/// Builds a dummy status query, which the engine rejects. Its purpose is to record that a gateway has
+/// answered the client's requests up to `client_seq`, so that they are not executed if resent.
 pub(crate) fn refused_upto(session: SessionId, client_seq: u64) -> StatusRequest {
     StatusRequest {
         session,
@@ -61,7 +63,8 @@ pub(crate) fn refused_upto(session: SessionId, client_seq: u64) -> StatusRequest
     }
 }
 
-/// If the event answers a question of a gateway: the id that it asked about, and the reason of a rejection.
+/// If the event answers a gateway's own status query, returns the queried id and the rejection reason, if
+/// any.
 fn own_answer(data: &EventData<'_>) -> Option<(ClOrdId, Option<RejectReason>)> {
     let (asked, request, reason) = match data {
         EventData::StatusReported(reported) => (reported.asked, reported.request, None),
@@ -72,10 +75,11 @@ fn own_answer(data: &EventData<'_>) -> Option<(ClOrdId, Option<RejectReason>)> {
     (request.as_bytes() == OWN_REQUEST_ID).then_some((asked, reason))
 }
 
-/// Whether the event is an answer to a gateway's question that no gateway passes on to the client.
+/// Whether the event answers a gateway's own status query and is never passed on to the client.
 pub(crate) fn is_never_reported(data: &EventData<'_>) -> bool {
     own_answer(data).is_some_and(|(asked, reason)| {
-        // The engine takes `refused_upto` for a question if its gateway has the session again by then.
+        // The engine treats a `refused_upto` marker as a real query if its gateway owns the session again by
+        // then. Suppress that response too.
         asked.as_bytes() == OWN_REQUEST_ID
             || !matches!(reason, Some(RejectReason::UnknownOrder | RejectReason::IdUnchecked))
     })
@@ -85,7 +89,8 @@ pub(crate) fn is_never_reported(data: &EventData<'_>) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdRetention {
     Kept,
-    /// The request seems to be one of today, but was sent so early that the client's clock may mislead.
+    /// The request appears to be from today, but is so close to the start of the day that clock skew leaves
+    /// doubt.
     Uncertain,
     Dropped,
 }
@@ -96,19 +101,21 @@ pub(crate) struct PossDupRequest {
     msg_type: Box<[u8]>,
     client_seq: u32,
     cl_ord_id: ClOrdId,
-    /// The string of that id, if its key does not hold it.
+    /// The full ClOrdID string, if it does not fit into `cl_ord_id`.
     pub(crate) strings: AttachmentBuffer,
     symbol: Box<[u8]>,
     side: Side,
     qty: Box<[u8]>,
     /// OrigSendingTime (122).
     sent_at: Nanos,
-    /// The same by the gateway's clock, if the client's clock was not set since.
+    /// OrigSendingTime converted to the gateway's clock, assuming that the client's clock has not been
+    /// adjusted since.
     estimated_sent_at: Nanos,
 }
 
 impl PossDupRequest {
-    /// `None` for other messages, and without a ClOrdID (11) to ask about.
+    /// Parses a resent order, cancel, replace or mass cancel. Returns `None` for other messages, or if there
+    /// is no ClOrdID (11) to query.
     pub(crate) fn read(now: Nanos, message: &Message<'_>) -> Option<Self> {
         if !matches!(message.msg_type(), b"D" | b"F" | b"G" | b"q") {
             return None;
@@ -135,13 +142,14 @@ impl PossDupRequest {
         })
     }
 
-    /// Whether these rules allow an id like its own.
+    /// Whether `rules` allows the form of this request's ClOrdID.
     pub(crate) fn is_allowed_by(&self, rules: Rules) -> bool {
         (!self.cl_ord_id.is_encoded() || rules.allows_long_ids())
             && (self.strings.get().is_empty() || rules.allows_any_id())
     }
 
-    /// The engine has all ids that were used since `ids_known_since`.
+    /// Determines whether the engine would still know this request's id, given that it has all ids used since
+    /// `ids_known_since`.
     pub(crate) fn id_retention(&self, ids_known_since: Nanos) -> IdRetention {
         if ids_known_since.saturating_add(MAX_CLOCK_DIFFERENCE) <= self.sent_at {
             IdRetention::Kept
@@ -164,7 +172,8 @@ impl PossDupRequest {
         }
     }
 
-    /// The refusal of an order that the engine does not know; `None` for other requests.
+    /// Builds the rejection for a new order that the engine does not know. Returns `None` for other request
+    /// types.
     pub(crate) fn refused_order(&self) -> Option<RefusedOrder> {
         (&*self.msg_type == msg_type::NEW_ORDER_SINGLE.as_bytes()).then(|| RefusedOrder {
             cl_ord_id: self.cl_ord_id,
@@ -176,8 +185,8 @@ impl PossDupRequest {
         })
     }
 
-    /// Refuses a cancel or replace that was not executed, or any request that may have been. A
-    /// BusinessMessageReject (j) says nothing about the order.
+    /// Rejects a cancel or replace that was not executed, or any request whose outcome is in doubt. Uses a
+    /// BusinessMessageReject (j), which implies nothing about the order's status.
     pub(crate) fn refuse(&self, fix: &mut Session<impl Outbox>, now: Nanos, retention: IdRetention) {
         let (reason, text) = match (&*self.msg_type, retention) {
             (b"q", _) => (0, UNKNOWN_OUTCOME),
@@ -206,30 +215,30 @@ impl PossDupRequest {
 /// The requests of one client whose outcome is not known yet.
 #[derive(Debug, Default)]
 pub(crate) struct PossDupRequests {
-    /// The engine is still to be asked about them.
+    /// Requests whose status query has not been sent yet.
     queue: VecDeque<PossDupRequest>,
-    /// The engine was asked about them. `None`: the client has used the id for a new request since, and gets
-    /// the answer to that one.
+    /// Requests whose status query is in flight. `None` means that the client has since reused the id, and
+    /// gets only the response to the new request.
     asked: BTreeMap<ClOrdId, Option<PossDupRequest>>,
-    /// The engine does not know them.
+    /// Requests whose id the engine does not know.
     unknown: Vec<PossDupRequest>,
-    /// The engine cannot tell.
+    /// Requests whose outcome the engine could not determine.
     unchecked: Vec<PossDupRequest>,
 }
 
 impl PossDupRequests {
-    /// Returns the oldest request if too many wait.
+    /// Queues a request for a status query. If the queue overflows, evicts and returns the oldest request.
     pub(crate) fn add(&mut self, request: PossDupRequest) -> Option<PossDupRequest> {
         self.queue.push_back(request);
         if self.queue.len() > MAX_QUEUED { self.queue.pop_front() } else { None }
     }
 
-    /// Whether the engine is still to be asked about some.
+    /// Whether any status query is waiting to be sent.
     pub(crate) fn has_queued(&self) -> bool {
         !self.queue.is_empty()
     }
 
-    /// Returns the next question to the engine.
+    /// Returns the next status query to send, skipping ids that already have one in flight.
     pub(crate) fn poll_status_request(&mut self, session: SessionId) -> Option<StatusRequest> {
         while let Some(request) = self.queue.pop_front() {
             if let Entry::Vacant(asked) = self.asked.entry(request.cl_ord_id) {
@@ -241,8 +250,8 @@ impl PossDupRequests {
         None
     }
 
-    /// The client uses an id for a new request. A refusal of the former one would be taken for the answer to
-    /// this.
+    /// Drops any resent request with this id, because the client has reused the id. A rejection of the old
+    /// request would be mistaken for the response to the new one.
     pub(crate) fn supersede(&mut self, id: ClOrdId) {
         if self.queue.is_empty() && self.asked.is_empty() {
             return;
@@ -253,13 +262,13 @@ impl PossDupRequests {
         }
     }
 
-    /// Takes an event of the session. Returns whether it needs no report, since it answers a question of a
-    /// gateway.
+    /// Matches an event against the pending status queries. Returns true if it answers a gateway's query and
+    /// must not be reported.
     pub(crate) fn handle_event(&mut self, data: &EventData<'_>) -> bool {
         let Some((asked, reason)) = own_answer(data) else { return false };
         let known = self.asked.remove(&asked);
-        // Another gateway may have asked, and its client left before the answer came. Then the client has to
-        // learn from this event that there is no such order.
+        // The query may come from another gateway, which the client left before the response arrived. In that
+        // case, report the event so that the client learns that there is no such order.
         let is_handled = known.is_some() || is_never_reported(data);
         match reason {
             Some(RejectReason::UnknownOrder) => self.unknown.extend(known.flatten()),
@@ -269,12 +278,12 @@ impl PossDupRequests {
         is_handled
     }
 
-    /// Returns a request of which the engine cannot tell whether it was executed.
+    /// Returns the next request whose outcome the engine could not determine.
     pub(crate) fn poll_unchecked(&mut self) -> Option<PossDupRequest> {
         self.unchecked.pop()
     }
 
-    /// Returns a request that the engine does not know, so that the client is told.
+    /// Returns the next request that the engine does not know, for the caller to reject.
     pub(crate) fn poll_unknown(&mut self) -> Option<PossDupRequest> {
         self.unknown.pop()
     }

@@ -1,5 +1,6 @@
-//! Messages that the client has missed and another gateway sent. Reports are rebuilt from the events in the log, and that gateway's
-//! own answers come from [its records](super::refusal_log).
+//! Serves a ResendRequest for messages that another gateway sent, which is called a *recall*. Those messages
+//! are not in this gateway's outbox. Reports are rebuilt from the events in the log, and the other gateway's
+//! own rejections come from [its records](super::refusal_log).
 
 use super::poss_dup::is_never_reported;
 use super::refusal_log::{self, RecordedAnswer};
@@ -12,21 +13,23 @@ use std::collections::BTreeMap;
 use wire::event::RejectReason;
 use wire::{Event, EventData, FrameError, Nanos, ReportSeq, SessionId};
 
-/// Reports that are recalled at most. Older ones are gap-filled.
+/// The maximum number of reports to rebuild for a resend. Older ones are gap-filled.
 const MAX_RECALLED: u32 = 16_384;
-/// The same for a gateway's own answers: four times what it keeps by default for a client that comes back to it.
+/// The maximum number of gateway rejections to recover for a resend: four times the default capacity of a
+/// gateway's own resend store.
 const MAX_RECALLED_ANSWERS: usize = 1 << 18;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MessageRecall {
     /// The events that are being fetched.
     pub(crate) events: ReportRange,
-    /// The first number that the client misses.
+    /// The first MsgSeqNum that the client is missing.
     from: u64,
 }
 
 impl FixSession {
-    /// The client asks for the messages from this number on. Returns the events to fetch. Without any, it is answered at once.
+    /// Starts rebuilding the messages from MsgSeqNum `from` on, and returns the events to fetch. If there are
+    /// none, completes the recall immediately.
     pub(super) fn recall_messages(
         &mut self,
         now: Nanos,
@@ -34,7 +37,7 @@ impl FixSession {
         from: u64,
     ) -> Option<ReportRange> {
         if let Some(recall) = &mut self.recall {
-            // The recall under way answers this request too.
+            // Extend the recall in progress to cover this request too.
             recall.from = recall.from.min(from);
             return None;
         }
@@ -47,21 +50,25 @@ impl FixSession {
         Some(events)
     }
 
-    /// At most one event stands behind each number that no answer has, and the client misses the last ones.
+    /// An upper bound on the number of trailing reports that the client has missed since MsgSeqNum `from`.
+    /// Recorded rejections occupy `answers` sequence numbers, and each remaining number carried at most one
+    /// event.
     fn missed_reports(&self, from: u64, answers: usize) -> u32 {
         let numbers = (self.inherited.0.seq + 1).saturating_sub(from + answers as u64);
         u32::try_from(numbers).unwrap_or(u32::MAX).min(MAX_RECALLED)
     }
 
-    /// The last `count` events that were delivered, and those after them: a record comes later than its answers.
+    /// Returns the range of the last `count` events delivered by the previous owner, plus the later events up
+    /// to the takeover. The later ones are needed because rejections are recorded after they are sent.
     fn events_to_recall(&self, session: SessionId, count: u32) -> ReportRange {
         let (DeliveryMark { report, .. }, last) = self.inherited;
         let upto = last.min(ReportSeq(report.0.saturating_add(MAX_RECALLED)));
         ReportRange { session, behind: ReportSeq(report.0.saturating_sub(count)), upto }
     }
 
-    /// Answers keep their numbers, and reports get the highest ones that they can have had. Returns more events to fetch if too many of
-    /// these needed no report.
+    /// Rebuilds the missed messages from the fetched events. Recorded rejections keep their original sequence
+    /// numbers, and reports get the highest numbers that they could have had. Returns a wider range to fetch
+    /// if too few of the events produce a report.
     pub(in crate::session) fn answer_recall(
         &mut self,
         now: Nanos,
@@ -78,7 +85,8 @@ impl FixSession {
         for event in events(fetched).filter(|event| event.as_ref().map_or(true, is_for_fix)) {
             let event = event?;
             collect_answers(&event, from, &mut answers)?;
-            // An event that had no message would take the number of one that had, and the client would never get that one.
+            // Keep only events that produce a message. Any other event would take up a sequence number and
+            // displace a report, which the client would then never get.
             if { event.header().report } <= mark.report
                 && !is_never_reported(&event.data()?)
                 && write(&mut past, &event)?
@@ -115,16 +123,17 @@ impl FixSession {
     }
 }
 
-/// Adds the answers from this number on that an event records.
+/// Adds the gateway rejections recorded in `event` to `to`, if their MsgSeqNum is at least `from`.
 fn collect_answers(
     event: &Event<'_>,
     from: u64,
     to: &mut BTreeMap<u64, RecordedAnswer>,
 ) -> Result<(), FrameError> {
     match event.data()? {
-        // The numbers have begun again.
+        // The sequence numbers were reset, so earlier rejections no longer apply.
         EventData::SessionNumbers(numbers) if numbers.next_client_seq == 1 => to.clear(),
-        // Its gateway had lost the session, so the next one has asked for these requests.
+        // Ignore a record from a gateway that had already lost the session. The new owner asked the client to
+        // resend those requests.
         EventData::StatusRejected(rejected) if rejected.reason == RejectReason::NotLoggedOn => {}
         _ => {
             let answers = refusal_log::recorded(event.attachments()).filter(|answer| answer.seq >= from);

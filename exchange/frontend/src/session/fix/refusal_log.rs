@@ -1,12 +1,15 @@
-//! Answers that a gateway gives by itself, for instance under overload. No event stands behind them, so they would be lost with the
-//! gateway or the connection.
+//! Records in the log the rejections that a gateway generates itself, for example under overload. The code
+//! calls them *answers*. They correspond to no event, so they would otherwise be lost with the gateway or the
+//! connection.
 //!
-//! While no later request has reached the exchange, the next gateway finds the numbers of their requests missing, and asks for them. So
-//! before any command counts those numbers as received, the gateway records the answers in the log. The next one [sends them
-//! again](super::recall), as they were and under their own numbers.
+//! Until a later request reaches the exchange, a gateway that takes over sees a sequence gap and asks the
+//! client to resend the rejected requests. The rejections must therefore be recorded before any command marks
+//! those sequence numbers as received. The next gateway then [resends them](super::recall) unchanged, under
+//! their original numbers.
 //!
-//! A record is a list of messages, each a [`Head`] and its fields. A field that equals the one at the same place in the message before
-//! it is empty. The list is compressed, since every node handles it, and every logger keeps it.
+//! A record is a list of messages, each a [`Head`] followed by its fields. A field is left empty if it equals
+//! the field at the same position in the previous message. The list is also compressed, because every node
+//! processes it and every logger stores it.
 
 use super::poss_dup::refused_upto;
 use crate::session::client::ClientSession;
@@ -19,17 +22,18 @@ use wire::attachment::MAX_RETURNED_LEN;
 use wire::{AttachmentBuffer, AttachmentKind, Attachments, Nanos};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// The most bytes of a record, which leaves room for the heads of two attachments, and for what LZ4 adds at worst. It holds
-/// about 60 refusals for overload.
+/// The maximum size of a record, leaving space for two attachment headers and LZ4's worst-case expansion. A
+/// record holds about 60 overload rejections.
 const MAX_RECORD_LEN: usize = MAX_RETURNED_LEN - 16 - (MAX_RETURNED_LEN / 255 + 16);
-/// In a message that no record could hold, each field is cut to so many bytes. Only a field that repeats the client's is that long.
+/// If a message is too large for a record, each field is truncated to this length. Only fields echoed from
+/// the client can be longer.
 const MAX_FIELD_LEN: usize = 256;
-/// A client is logged out when more records wait.
+/// A client is logged out when more than this many of its rejection records are waiting to be sent.
 const MAX_WAITING_RECORDS: usize = 2_048;
-/// Answers are recorded after this time, even if no request follows.
+/// Rejections are recorded after this delay, even if no further request arrives.
 const RECORD_DELAY: Nanos = Nanos::from_millis(100);
 
-/// Text (58) for that client.
+/// Text (58) for a client that is logged out for exceeding `MAX_WAITING_RECORDS`.
 const TOO_MANY_REFUSALS: &str =
     "too many requests were rejected while the exchange could take none: log on at another gateway, or later";
 
@@ -40,18 +44,18 @@ struct Head {
     seq: u64,
     sending_time: Nanos,
     msg_type: u8,
-    /// The bytes of the fields.
+    /// The length of the encoded fields, in bytes.
     len: u16,
 }
 
-/// The messages that a session keeps for resends, and copies of the answers that the log does not have yet.
+/// A resend store that also collects the gateway's own rejections until they are recorded in the log.
 #[derive(Debug, Default)]
 pub(crate) struct RecordingOutbox {
     messages: MemoryOutbox,
-    /// The next messages report events.
+    /// Suspends recording while messages are written that can be rebuilt from events.
     pub(super) is_paused: bool,
     records: VecDeque<Vec<u8>>,
-    /// The fields of the last answer in the last record.
+    /// The body of the previous message in the current record, which is the base for delta encoding.
     previous: Vec<u8>,
     due: Nanos,
 }
@@ -67,12 +71,12 @@ fn fields(body: &[u8]) -> impl Iterator<Item = &[u8]> {
     memchr::memchr_iter(SOH, body).map(move |end| &body[std::mem::replace(&mut start, end + 1)..end])
 }
 
-/// The first field, and the others.
+/// Splits `body` into its first field and the remainder.
 fn split_field(body: &[u8]) -> Option<(&[u8], &[u8])> {
     body.iter().position(|byte| *byte == SOH).map(|end| (&body[..end], &body[end + 1..]))
 }
 
-/// The fields with which both messages begin.
+/// Returns the longest common prefix of the two bodies that consists of whole fields.
 fn common_fields<'a>(body: &'a [u8], other: &[u8]) -> &'a [u8] {
     let words = zip(body.as_chunks::<8>().0, other.as_chunks::<8>().0);
     let at = 8 * words.take_while(|(one, other)| one == other).count();
@@ -80,7 +84,8 @@ fn common_fields<'a>(body: &'a [u8], other: &[u8]) -> &'a [u8] {
     &body[..body[..len].iter().rposition(|byte| *byte == SOH).map_or(0, |end| end + 1)]
 }
 
-/// Appends the fields of a message, empty where the one before has the same. Most are, so they are compared together.
+/// Delta-encodes `body` into `record`, leaving empty each field that is unchanged from `previous`. Most
+/// fields are unchanged, so whole runs are compared at once.
 fn write_changes(record: &mut Vec<u8>, mut body: &[u8], mut previous: &[u8], field_len: usize) {
     loop {
         let same = common_fields(body, previous);
@@ -120,7 +125,7 @@ impl RecordingOutbox {
         let head_at = record.len()..record.len() + size_of::<Head>();
         record.resize(head_at.end, 0);
         write_changes(record, body, &self.previous, field_len);
-        // The next answer cannot refer to fields that were cut.
+        // A truncated message cannot serve as the base for the next delta.
         if field_len == usize::MAX { body } else { &[] }.clone_into(&mut self.previous);
         let len = (record.len() - head_at.end) as u16; // at most a record's
         record[head_at].copy_from_slice(Head { seq, sending_time, msg_type, len }.as_bytes());
@@ -131,7 +136,7 @@ impl Outbox for RecordingOutbox {
     #[inline]
     fn put(&mut self, seq: u64, sent: Sent<'_>, body: &[u8]) {
         self.messages.put(seq, sent, body);
-        // Reference data can be asked for again.
+        // Record only rejections. A client can simply request reference data again.
         if let (false, &[msg_type @ (b'3' | b'j' | b'8' | b'9' | b'r')]) = (self.is_paused, sent.msg_type) {
             self.add_answer(seq, sent.sending_time, msg_type, body);
         }
@@ -155,7 +160,7 @@ impl Outbox for RecordingOutbox {
     }
 }
 
-/// An answer of another gateway.
+/// A rejection that another gateway sent, decoded from its record in the log.
 pub(super) struct RecordedAnswer {
     pub(super) seq: u64,
     sending_time: Nanos,
@@ -171,7 +176,7 @@ impl RecordedAnswer {
     }
 }
 
-/// The answers that an event records.
+/// Decodes the gateway rejections recorded in an event's attachments.
 pub(super) fn recorded(attached: Attachments<'_>) -> impl Iterator<Item = RecordedAnswer> {
     let decompress = |block| lz4_flex::block::decompress(block, MAX_RECORD_LEN).ok();
     let record = attached.get(AttachmentKind::GatewayAnswers).and_then(decompress).unwrap_or_default();
@@ -193,12 +198,13 @@ pub(super) fn recorded(attached: Attachments<'_>) -> impl Iterator<Item = Record
 }
 
 impl ClientSession {
-    /// Whether it would soon be logged out for the answers that wait for the log.
+    /// Whether the backlog of unrecorded rejections is over half the limit at which the client is logged out.
     pub(in crate::session) fn has_many_unrecorded(&self) -> bool {
         self.fix.session.outbox().records.len() > MAX_WAITING_RECORDS / 2
     }
 
-    /// When its answers are recorded at the latest, if some wait and the exchange would take them.
+    /// The deadline for recording pending rejections. `None` if there are none, or if the exchange would not
+    /// accept a record now.
     pub(in crate::session) fn record_deadline(&self) -> Option<Nanos> {
         let (outbox, ownership) = (self.fix.session.outbox(), &self.core.ownership);
         (!outbox.records.is_empty() && ownership.is_settled() && ownership.is_open_at_exchange)
@@ -207,11 +213,14 @@ impl ClientSession {
 }
 
 impl ClientSessions {
-    /// Records all answers of the session, as far as there is room for commands. Returns false if there is not. With `counts` the log
-    /// also counts all its messages as received, so no request may be undecided.
+    /// Sends all pending rejection records of the session. Returns false if the command window fills up
+    /// first.
     ///
-    /// Questions about [possible duplicates](super::poss_dup) go with them: no other gateway would ask for those requests again, except
-    /// under rules without records.
+    /// With `counts`, the last record also marks all of the client's messages as received, so the caller must
+    /// ensure that no request is still undecided.
+    ///
+    /// Queued status queries for [possible duplicates](super::poss_dup) are sent too, because no other
+    /// gateway would ask for those requests again. This does not apply under rules versions without records.
     #[inline]
     pub(in crate::session) fn record_answers(
         &mut self,
@@ -231,7 +240,7 @@ impl ClientSessions {
         true
     }
 
-    /// Sends the records that are full or have waited. They take no more than a quarter of the commands in flight.
+    /// Sends the rejection records that are full or overdue, using at most a quarter of the command window.
     #[inline]
     pub(in crate::session) fn record_due_answers(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         while let client = &mut self.clients[index]

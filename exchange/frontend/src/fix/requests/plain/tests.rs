@@ -1,4 +1,5 @@
-//! The one-pass reader against the general one: two sessions get the same bytes, and must do the same.
+//! Differential tests of the fast-path parser against the general one: two sessions receive the same bytes
+//! and must behave identically.
 
 use super::*;
 use crate::fix::requests::{Refusal, read};
@@ -28,7 +29,7 @@ enum Step {
 struct Gateway {
     fix: Session<MemoryOutbox>,
     instruments: Instruments,
-    /// How many messages the one-pass reader has taken; `None` without it.
+    /// The number of messages handled by the fast path, or `None` if it is disabled.
     plain: Option<usize>,
 }
 
@@ -100,7 +101,8 @@ impl Gateway {
                 },
             };
             steps.push(Step::Request(Box::new(request), attached.get().bytes().to_vec()));
-            // A gateway can refuse a request later, by the fields of its message.
+            // Both paths must retain the message's fields, which the gateway needs to reject the request
+            // later.
             assert!(self.fix.business_reject_current(now, 0, "", format_args!("busy")));
         }
     }

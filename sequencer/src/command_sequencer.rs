@@ -1,5 +1,12 @@
-//! Puts the commands of all gateways into one order: each command once, and those of a gateway instance in the order in
-//! which it sent them.
+//! Merges the commands of all gateways into one total order.
+//!
+//! Each gateway incarnation (an *instance*) sends its own numbered stream over an unreliable transport. This
+//! module drops duplicates, requests retransmission of gaps, and validates each command before sequencing it.
+//! Every command is therefore sequenced exactly once, in the order in which its gateway sent it. That holds
+//! across failovers, because a new leader resumes each stream where the adopted log ends.
+//!
+//! Sequencing an instance's `GatewayOpen` fences the gateway's older incarnations. Once that frame commits,
+//! the gateway knows that none of their in-flight commands can still appear in the log.
 
 use crate::stamp::Stamper;
 use app::OwnCommand;
@@ -14,7 +21,8 @@ use wire::{CommandBody, CommandKind, Frame, FrameError, Incarnation, Nanos, Node
 /// The number of an instance's first command, which must be its `GatewayOpen`.
 const FIRST_NUMBER: u64 = 1;
 
-/// A gateway instance broke the protocol. Nothing more is accepted from it; the gateway needs a new incarnation.
+/// A gateway instance broke the protocol. Nothing more is accepted from it; the gateway needs a new
+/// incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProtocolViolation {
     /// The instance.
@@ -28,13 +36,13 @@ pub struct ProtocolViolation {
 /// How a gateway can break the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ViolationKind {
-    /// The bytes are no command.
+    /// The bytes do not decode as a command.
     Unreadable(FrameError),
     /// Gateways may not send this command.
     NotAllowed(u8),
-    /// The header names another gateway, incarnation or number than the packet.
+    /// The gateway, incarnation or command number in the frame header does not match the packet.
     OtherOrigin,
-    /// `GatewayOpen` must be the first command of an instance, and only that.
+    /// The instance's first command is not `GatewayOpen`, or a later command is.
     MisplacedOpen,
 }
 
@@ -61,31 +69,32 @@ impl fmt::Display for ProtocolViolation {
 /// Counters since the epoch began.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SequencingCounters {
-    /// Commands stamped for gateways.
+    /// Gateway commands sequenced.
     pub stamped: u64,
-    /// Packets of unknown gateways, and of instances that are over.
+    /// Packets dropped because they came from an unknown gateway, or from a superseded or closed instance.
     pub refused_packets: u64,
-    /// Packets with a damaged command, which is requested again.
+    /// Packets dropped because of a corrupt command, which then has to be retransmitted.
     pub damaged_packets: u64,
     /// Instances closed for a violation of the protocol.
     pub closed_instances: u32,
-    /// How often commands began to wait since as many frames were uncommitted as allowed.
+    /// How often commands started queueing because the limit on uncommitted frames was reached.
     pub waits: u64,
 }
 
-/// Receives the gateways' commands, and stamps those of each instance in their order.
+/// Receives the gateways' commands and sequences them, preserving each instance's order.
 #[derive(Clone, Debug)]
 pub struct CommandSequencer {
     schema: &'static dyn Schema,
     stamper: Stamper,
     streams: CommandStreams,
     counters: SequencingCounters,
-    /// Commands wait in the streams for room.
+    /// Whether any stream has commands queued because the limit on uncommitted frames was reached.
     has_waiting: bool,
 }
 
 impl CommandSequencer {
-    /// Each gateway's stream goes on behind the last command that the ledger has of it.
+    /// Creates the command sequencer for a new epoch. Each gateway's stream resumes after its last command in
+    /// the adopted log, whose state is `ledger`.
     #[must_use]
     pub fn new(
         schema: &'static dyn Schema,
@@ -98,11 +107,11 @@ impl CommandSequencer {
         Self { schema, stamper, streams, counters: SequencingCounters::default(), has_waiting: false }
     }
 
-    /// Takes a packet, and hands each newly stamped frame to `out`, at most `room` of them. Commands without room wait for
-    /// [`CommandSequencer::drain`].
+    /// Sequences up to `room` commands from a gateway's packet, and passes each resulting frame to `out`. The
+    /// remaining commands are queued for [`CommandSequencer::drain`].
     ///
     /// # Errors
-    /// The instance broke the protocol, and is closed.
+    /// The instance violated the protocol and has been closed.
     pub fn handle_packet(
         &mut self,
         now: Nanos,
@@ -120,7 +129,7 @@ impl CommandSequencer {
                 stream.repair.handle_heartbeat(now, packet.first());
                 return Ok(());
             }
-            // A damaged command counts as lost, and is requested again.
+            // Treat a packet with a corrupt command as lost. Gap detection will request it again.
             PacketKind::Blocks(_) if packet.blocks().any(prelude::is_damaged) => {
                 self.counters.damaged_packets += 1;
                 return Ok(());
@@ -144,7 +153,7 @@ impl CommandSequencer {
         self.handle_outcome(instance, outcome)
     }
 
-    /// Stamps commands that waited for room, and gives their number.
+    /// Sequences up to `room` queued commands, and returns how many it sequenced.
     ///
     /// # Errors
     /// As for [`CommandSequencer::handle_packet`].
@@ -158,9 +167,11 @@ impl CommandSequencer {
             return Ok(0);
         }
         let (mut left, mut result, waits) = (room, Ok(()), self.counters.waits);
-        // Equal shares first, or under overload the gateway with the lowest number would take all the room.
+        // The first round gives each stream an equal share, and the second hands out what is left. Otherwise
+        // the gateway with the lowest id would starve the others under overload.
         for share in [room.div_ceil(self.streams.open_mut().count().max(1)), room] {
-            // Only what the last round leaves has to wait.
+            // Reset the backlog flag and counter each round: only commands left over after the last round
+            // count as waiting.
             (self.has_waiting, self.counters.waits) = (false, waits);
             let mut outcomes = Vec::new();
             for (instance, stream) in self.streams.open_mut() {
@@ -176,7 +187,8 @@ impl CommandSequencer {
                 left -= turn.outcome.stamped;
                 outcomes.push((instance, turn.outcome));
             }
-            // An instance whose successor has opened must not have another turn. Within a round it comes before that one.
+            // Fence superseded gateway incarnations before the next round. Waiting until now is safe because
+            // each round visits a gateway's older incarnation first.
             for (instance, outcome) in outcomes {
                 result = result.and(self.handle_outcome(instance, outcome));
             }
@@ -184,7 +196,7 @@ impl CommandSequencer {
         result.map(|()| room - left)
     }
 
-    /// Stamps a command of the sequencer itself.
+    /// Sequences a command that the sequencer itself originates.
     pub fn stamp_command<B: CommandBody>(
         &mut self,
         now: Nanos,
@@ -194,7 +206,7 @@ impl CommandSequencer {
         self.stamper.stamp_command(now, body, out)
     }
 
-    /// Stamps a command of the application's agenda.
+    /// Sequences an already encoded command from the application's agenda.
     pub fn stamp_encoded(
         &mut self,
         now: Nanos,
@@ -204,7 +216,8 @@ impl CommandSequencer {
         self.stamper.stamp_encoded(now, command, out)
     }
 
-    /// Stamps an operator's command under its number; `None` if this build does not know the command.
+    /// Sequences an operator's command under the number that the supervisors assigned. Returns `None` if this
+    /// build does not know the command.
     pub fn stamp_operator_command(
         &mut self,
         now: Nanos,
@@ -234,27 +247,27 @@ impl CommandSequencer {
         self.stamper.time_limit()
     }
 
-    /// The next request for missing commands.
+    /// The next retransmission request to send to a gateway, if one is due.
     pub fn poll_request(&mut self, now: Nanos) -> Option<(GatewayInstance, GapRequest)> {
         self.streams
             .open_mut()
             .find_map(|(instance, stream)| Some((instance, stream.repair.poll_request(now)?)))
     }
 
-    /// When the next request is due.
+    /// When the next retransmission request is due.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
         let open = self.streams.by_instance.values().filter(|stream| !stream.is_closed);
         open.filter_map(|stream| stream.repair.next_deadline()).min()
     }
 
-    /// The last position that was stamped.
+    /// The position of the last sequenced frame.
     #[must_use]
     pub fn position(&self) -> Position {
         self.stamper.position()
     }
 
-    /// The time of the last stamp.
+    /// The timestamp of the last sequenced frame.
     #[must_use]
     pub fn last_time(&self) -> Nanos {
         self.stamper.last_time()
@@ -266,7 +279,7 @@ impl CommandSequencer {
         self.counters
     }
 
-    /// Gateways that have opened an incarnation.
+    /// The number of gateways for which a `GatewayOpen` has been sequenced.
     #[must_use]
     pub fn open_gateways(&self) -> usize {
         self.streams.gateways.values().filter(|incarnation| incarnation.0 > 0).count()
@@ -298,7 +311,7 @@ impl CommandSequencer {
     }
 }
 
-/// The commands that one gateway instance has sent.
+/// The receive state of one gateway instance's command stream.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct CommandStream {
     repair: GapRepair,
@@ -310,7 +323,8 @@ struct CommandStream {
 struct CommandStreams {
     /// Every gateway that may send, with its highest opened incarnation.
     gateways: BTreeMap<NodeId, Incarnation>,
-    /// For each gateway its opened instance, and at most one higher that is about to open.
+    /// At most two streams per gateway: its current instance, and a newer one whose `GatewayOpen` has not
+    /// been sequenced yet.
     by_instance: BTreeMap<GatewayInstance, CommandStream>,
     gap: GapConfig,
 }
@@ -338,15 +352,16 @@ impl CommandStreams {
         streams.filter(|(_, stream)| !stream.is_closed)
     }
 
-    /// The stream of an instance. It begins when the instance is first received; unknown gateways and former instances have
-    /// none.
+    /// Returns the instance's stream, creating it on first contact. Returns `None` for unknown gateways and
+    /// superseded incarnations.
     fn get_or_begin(&mut self, instance: GatewayInstance) -> Option<&mut CommandStream> {
         let opened = *self.gateways.get(&instance.gateway)?;
         if instance.incarnation < opened || instance.incarnation == Incarnation(0) {
             return None;
         }
         if !self.by_instance.contains_key(&instance) {
-            // A new instance replaces another one that never opened. The opened one stays until the new one opens.
+            // Keep only the newest incarnation that has not opened yet. The current incarnation stays active
+            // until the new one's `GatewayOpen` is sequenced.
             let is_pending =
                 |other: &GatewayInstance| other.gateway == instance.gateway && other.incarnation > opened;
             let later =
@@ -360,7 +375,7 @@ impl CommandStreams {
         self.by_instance.get_mut(&instance)
     }
 
-    /// An instance has opened, which ends the former ones of its gateway.
+    /// Fences the gateway's older incarnations after this instance's `GatewayOpen` has been sequenced.
     fn handle_opened(&mut self, instance: GatewayInstance) {
         let GatewayInstance { gateway, incarnation } = instance;
         self.gateways.insert(gateway, incarnation);
@@ -368,7 +383,7 @@ impl CommandStreams {
     }
 }
 
-/// What has happened to the commands of one instance in one call.
+/// The result of one `StampingTurn`.
 #[derive(Clone, Copy, Default)]
 struct TurnOutcome {
     stamped: usize,
@@ -377,7 +392,7 @@ struct TurnOutcome {
     lacked_room: bool,
 }
 
-/// Stamps commands of one instance while there is room.
+/// Validates and sequences up to `room` commands from one gateway instance.
 struct StampingTurn<'s> {
     schema: &'s dyn Schema,
     instance: GatewayInstance,
@@ -423,15 +438,15 @@ impl<'s> StampingTurn<'s> {
     }
 }
 
-/// Checks that an instance may send this command under this number.
-/// Returns whether it opens the instance.
+/// Checks that `instance` may send this command under this command number. Returns whether the command is a
+/// `GatewayOpen`.
 fn check_command(
     schema: &dyn Schema,
     instance: GatewayInstance,
     number: u64,
     bytes: &[u8],
 ) -> Result<bool, ViolationKind> {
-    // The checksum was checked with the packet.
+    // Skip the checksum, which was verified when the packet arrived.
     let frame = Frame::read_verified(bytes).map_err(ViolationKind::Unreadable)?;
     if !schema.check_request(&frame).map_err(ViolationKind::Unreadable)? {
         return Err(ViolationKind::NotAllowed(frame.header().kind));

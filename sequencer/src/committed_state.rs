@@ -1,4 +1,5 @@
-//! The state of the committed history, as far as a new leader needs it: how to continue the streams, and what is defined.
+//! The state that a sequencer derives from the committed log so that it can take over as leader: where each
+//! gateway's stream resumes, and the application's definitions.
 
 use app::{Agenda, Logged};
 use cluster::{StreamState, StreamUpdate};
@@ -12,13 +13,13 @@ pub(crate) struct FrameUpdate {
 }
 
 impl FrameUpdate {
-    /// The update of this frame.
     pub(crate) fn from_frame(frame: &Frame<'_>) -> Self {
         Self { entry: StreamUpdate::from_frame(frame), logged: Logged::of(frame) }
     }
 }
 
-/// It follows from the frames up to some position, or from a snapshot and the frames after it.
+/// The stream state and the application's agenda at a committed position. Built by replaying the log, either
+/// from the start or from a snapshot.
 #[derive(Debug)]
 pub(crate) struct CommittedState {
     pub(crate) ledger: StreamState,
@@ -26,7 +27,7 @@ pub(crate) struct CommittedState {
 }
 
 impl CommittedState {
-    /// Begins again with this state.
+    /// Replaces the state with the given stream state and serialised definitions.
     pub(crate) fn restore(&mut self, ledger: StreamState, definitions: &[u8]) {
         self.ledger = ledger;
         self.agenda.restore(definitions);

@@ -1,25 +1,29 @@
-//! Connections that the supervisors keep open and never use. The kernel closes them when this process ends, however it ends.
+//! Lets supervisors detect this process's exit without waiting for a heartbeat timeout. Each supervisor holds
+//! an idle TCP connection, which the kernel closes however the process exits.
 
 use std::collections::VecDeque;
 use std::io::{ErrorKind, Read};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use wire::Nanos;
 
-/// Connections wait in the kernel until they are accepted, and count already.
+/// How often to accept connections. This can be infrequent, because a connection in the kernel's backlog
+/// already signals an exit.
 const ACCEPT_INTERVAL: Nanos = Nanos::SECOND;
-/// The most connections that are kept, and accepted at once. A supervisor whose connection is closed for that connects again.
+/// The maximum number of connections kept open, and accepted per poll. A supervisor whose connection is
+/// evicted reconnects.
 const MAX_CONNECTIONS: usize = 32;
 
 #[derive(Debug)]
 pub(crate) struct ExitSignal {
-    /// Declared first, so that it closes first: a supervisor believes the end of its connection only if the next one is refused.
+    /// Declared first so that it is dropped first. A supervisor treats a closed connection as an exit only if
+    /// its attempt to reconnect is refused.
     listener: TcpListener,
     connections: VecDeque<TcpStream>,
     next_at: Nanos,
 }
 
 impl ExitSignal {
-    /// Listens at the sequencer's address; `None` if it cannot.
+    /// Listens on the sequencer's address. On failure, logs a warning and returns `None`.
     pub(crate) fn open(address: SocketAddr) -> Option<Self> {
         let listener = node::listen(address).inspect_err(|error| {
             tracing::warn!(%address, %error, "cannot listen at this TCP port, so the supervisors notice the end of this process only after `timing.failover`: free the port");
@@ -27,7 +31,7 @@ impl ExitSignal {
         Some(Self { listener: listener.ok()?, connections: VecDeque::new(), next_at: Nanos(0) })
     }
 
-    /// Accepts new connections and drops closed ones, now and then.
+    /// Accepts new connections and drops closed ones, at most once per `ACCEPT_INTERVAL`.
     pub(crate) fn poll(&mut self, now: Nanos) {
         if now < self.next_at {
             return;

@@ -1,4 +1,5 @@
-//! Reports in the log when a gateway falls silent, and when it is alive again.
+//! Produces the `GatewayPresence` commands that record in the replicated log when a gateway goes silent or
+//! comes back.
 
 use cluster::StreamState;
 use std::collections::BTreeMap;
@@ -8,7 +9,7 @@ use wire::{Incarnation, Nanos, NodeId};
 /// Watches the gateways' heartbeats during one epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct GatewayMonitor {
-    /// A gateway counts as gone after so long without a heartbeat.
+    /// A gateway is reported silent after this long without a heartbeat.
     silence: Nanos,
     gateways: BTreeMap<NodeId, MonitoredGateway>,
 }
@@ -21,12 +22,14 @@ struct MonitoredGateway {
     heartbeat_at: Nanos,
     /// Whether there was a heartbeat in this epoch.
     is_alive: bool,
-    /// The last report of this epoch. An earlier epoch may have reported something else.
+    /// The presence last reported in this epoch. While this is `None`, the log may hold either value from an
+    /// earlier epoch.
     reported: Option<Presence>,
 }
 
 impl GatewayMonitor {
-    /// Watches the incarnations in the stream state from the epoch's beginning on.
+    /// Starts monitoring the gateway incarnations in `stream_state`. Their timeouts run from `now`, the start
+    /// of the epoch.
     #[must_use]
     pub fn new(silence: Nanos, stream_state: &StreamState, now: Nanos) -> Self {
         let gateways = stream_state.gateways().map(|(gateway, progress)| {
@@ -36,12 +39,13 @@ impl GatewayMonitor {
         Self { silence, gateways: gateways.collect() }
     }
 
-    /// A heartbeat of a gateway was received.
+    /// Records a gateway's heartbeat.
     pub fn handle_heartbeat(&mut self, now: Nanos, gateway: NodeId, incarnation: Incarnation) {
         if incarnation == Incarnation(0) {
             return;
         }
-        // The first command of an incarnation reports by itself that the gateway is alive.
+        // A new incarnation needs no presence report, because its `GatewayOpen` already shows that it is
+        // alive.
         let reported = Some(Presence::Heard);
         let new = MonitoredGateway { incarnation, heartbeat_at: now, is_alive: true, reported };
         let known = self.gateways.entry(gateway).or_insert(new);
@@ -52,7 +56,7 @@ impl GatewayMonitor {
         }
     }
 
-    /// The next report for the log.
+    /// The next presence change to sequence, if any.
     pub fn poll(&mut self, now: Nanos) -> Option<GatewayPresence> {
         self.gateways.iter_mut().find_map(|(gateway, known)| {
             let presence = known.news(now, self.silence)?;
@@ -62,7 +66,7 @@ impl GatewayMonitor {
         })
     }
 
-    /// When the next gateway will have been silent for too long.
+    /// The earliest time at which a gateway would time out.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
         let present = self.gateways.values().filter(|known| known.reported != Some(Presence::Silent));
@@ -71,7 +75,7 @@ impl GatewayMonitor {
 }
 
 impl MonitoredGateway {
-    /// Its presence, if that was not reported yet.
+    /// The gateway's current presence, if it is known and differs from the last one reported.
     fn news(&self, now: Nanos, silence: Nanos) -> Option<Presence> {
         let presence = match now.since(self.heartbeat_at) >= silence {
             true => Presence::Silent,

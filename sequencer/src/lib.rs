@@ -1,26 +1,34 @@
-//! The sequencer: puts all commands into one order, in an epoch that was granted to it.
+//! The sequencer puts all commands into one total order while it leads an epoch granted by the supervisors.
+//!
+//! It *stamps* each command with a sequence number, epoch, timestamp and chain hash, and publishes the
+//! resulting frame. It executes nothing and keeps no log on disk, so a standby can take over using only the
+//! loggers' logs.
 //!
 //! | file | job |
 //! |---|---|
-//! | `node` | the node: standby, candidate or leader |
-//! | `command_sequencer` | the commands of all gateways in one order |
-//! | `stamp` | number, epoch, time and chain of each frame |
-//! | `committed_state` | what the committed history defines, so that a new leader can go on |
-//! | `service`, `exit_signal` | the sequencer as a process runs it: its sockets, how it ends, and how supervisors notice that |
-//! | `node/administration`, `snapshot_schedule`, `gateway_monitor` | what a leader stamps by itself |
+//! | `node` | the node's roles: standby, candidate and leader |
+//! | `command_sequencer` | merges the gateways' command streams |
+//! | `stamp` | assigns each frame its sequence number, epoch, timestamp and chain hash |
+//! | `committed_state` | the state that a new leader needs from the committed log |
+//! | `service`, `exit_signal` | the process: sockets, shutdown, and how supervisors detect its exit |
+//! | `node/administration`, `snapshot_schedule`, `gateway_monitor` | commands that the leader originates |
 //!
-//! All but these two do no I/O but through ports. The simulator drives the node with ports of its own.
+//! Only `service` and `exit_signal` do I/O directly. Everything else goes through ports, which the simulator
+//! replaces with its own.
 //!
 //! # Invariants
 //!
-//! - The commands of a gateway instance are stamped once and in the order in which it sent them, over epochs too.
-//! - A stamp never goes back in time, except that of an operator's `ResetTime`.
-//! - An epoch begins, and lasts, only while a majority of the loggers' hosts has confirmed the clock and none contradicts it.
-//! - A gateway instance that breaks the protocol is closed, and no other.
-//! - At most `rings.uncommitted` frames are stamped and not committed.
-//! - Quarantined commands and the places of snapshots are named in the stream, so that the log is complete in itself.
-//! - Each step of the application's [`app::Agenda`] is stamped with its own time, and no other frame at or behind that time comes before it. So the last stamp
-//!   of a log tells which steps are done.
+//! - The commands of a gateway incarnation are sequenced exactly once and in the order sent, even across
+//!   epochs.
+//! - Timestamps never decrease, except at an operator's `ResetTime`.
+//! - A sequencer starts and continues an epoch only while its clock is confirmed by a majority of the
+//!   loggers' hosts and no majority contradicts it.
+//! - A protocol violation closes only the offending gateway incarnation.
+//! - At most `rings.uncommitted` frames are sequenced but not committed.
+//! - Quarantined commands and snapshot positions are recorded in the log, so the log is self-contained.
+//! - Each step of the application's [`app::Agenda`] carries its scheduled time as its timestamp, and all
+//!   other frames before it have earlier timestamps. A log's last timestamp therefore shows which steps are
+//!   done.
 
 #![forbid(unsafe_code)]
 

@@ -1,5 +1,14 @@
-//! The sequencer: it stands by, is granted an epoch, adopts the best log, and leads until another process is granted the
-//! next epoch.
+//! The sequencer's duty cycle and its three roles.
+//!
+//! - A *standby* follows the leader's log, so that it has little to fetch after a failover.
+//! - A *candidate* has been granted an epoch. It collects the loggers' promises and adopts the most
+//!   up-to-date log.
+//! - A *leader* sequences commands until it learns of a later epoch or its clock is no longer confirmed.
+//!
+//! A grant names one process, so a restarted sequencer never resumes its old epoch, and each epoch has a
+//! single writer. The leader publishes frames without waiting for earlier ones to commit, up to
+//! `max_uncommitted`. It applies its own frames to its state only when they commit, exactly as a standby
+//! does, so it can step down without rolling anything back.
 
 mod administration;
 mod candidate;
@@ -35,9 +44,9 @@ use wire::command::{
 };
 use wire::{Ack, Epoch, Frame, Incarnation, Nanos, Position, Rules, Term};
 
-/// Batches of datagrams received in one cycle before the stamped frames are sent.
+/// The maximum number of datagram batches read from a socket per cycle, before the sequenced frames are sent.
 const MAX_BATCHES_PER_CYCLE: usize = 4;
-/// A sequencer never asks for the chain of an earlier position.
+/// The size of the window of past chain hashes. The minimum suffices, because a sequencer never looks one up.
 const REMEMBERED_POSITIONS: usize = 1;
 
 /// The sequencer's sockets and streams.
@@ -49,28 +58,28 @@ pub struct SequencerPorts<T: Transport> {
     pub acks: T::Socket,
     /// The gateways' commands.
     pub commands: T::Socket,
-    /// The sequenced stream of this sequencer.
+    /// The stream on which this sequencer publishes frames while it leads.
     pub publication: T::Publication,
-    /// The sequenced stream of another leader, or the log of a logger.
+    /// Receives the leader's frames as a standby, or a logger's log as a candidate.
     pub subscription: T::Subscription,
     /// Decides from where committed frames are read: the stream, the loggers' logs, or a snapshot.
     pub catch_up: CatchUp,
-    /// Reports its status.
+    /// Publishes the sequencer's status.
     pub status_publisher: StatusPublisher<T::Socket>,
 }
 
 /// The role of this process at the moment.
 #[derive(Debug)]
 enum SequencerState {
-    /// It follows the leader.
+    /// Following the leader's log.
     Standby,
-    /// It was granted an epoch, and collects promises and the best log.
+    /// Collecting promises and fetching the most up-to-date log for a granted epoch.
     Candidate(Box<CandidateState>),
-    /// It stamps commands.
+    /// Sequencing commands.
     Leader(Box<LeaderState>),
 }
 
-/// What a leader knows of its epoch.
+/// The state that a sequencer keeps only while it leads an epoch.
 #[derive(Debug)]
 struct LeaderState {
     grant: Grant,
@@ -78,11 +87,11 @@ struct LeaderState {
     sequencer: CommandSequencer,
     snapshots: SnapshotSchedule,
     gateway_monitor: GatewayMonitor,
-    /// `EpochOpen` is stamped, or the epoch needs none.
+    /// Whether `EpochOpen` has been sequenced. Also true if the epoch does not need one.
     is_open_stamped: bool,
-    /// Quarantined commands that the stream names.
+    /// The positions for which the log already contains a `Quarantine` frame.
     quarantined: Vec<Position>,
-    /// The last operator command that is stamped.
+    /// The number of the last operator command that was sequenced or skipped.
     last_operator_command: u64,
     /// The active rules.
     rules: Rules,
@@ -94,14 +103,15 @@ pub struct SequencerNode<T: Transport> {
     settings: SequencerSettings,
     ports: SequencerPorts<T>,
     state: SequencerState,
-    /// The last heartbeat of the leader that is followed.
+    /// The last heartbeat from the leader that this standby follows.
     leader_heartbeat: Option<LeaderHeartbeat>,
     leader_heartbeat_at: Nanos,
-    /// Frames that are received or stamped, and not committed.
+    /// Buffers received and locally sequenced frames until they commit.
     following: CommittedStream<FrameUpdate>,
     committed_state: CommittedState,
-    /// The state comes from a snapshot whose frames may have been lost since. It counts as committed only once an epoch that
-    /// adopts it is open.
+    /// Set when the state was loaded from a snapshot during recovery from data loss, so the logs may lack
+    /// frames that the snapshot covers. The state counts as committed only once an epoch that adopts it is
+    /// open.
     is_unproven: bool,
     /// Quarantined commands, as the supervisors report them.
     quarantined: Vec<Quarantine>,
@@ -111,25 +121,27 @@ pub struct SequencerNode<T: Transport> {
     highest_epoch: Epoch,
     next_leader_heartbeat_at: Nanos,
     next_heartbeat_at: Nanos,
-    /// When there is work besides stamping, though nothing is received.
+    /// The next timer deadline. Until then, a cycle with no other input only sequences and publishes
+    /// commands.
     due: Nanos,
     traffic: Traffic,
-    /// What is added to the process's clock for a stamp.
+    /// The offset added to the process's monotonic clock to produce timestamps.
     clock_step: cluster::ClockOffset,
-    /// Whether its last heartbeat said that it is ready.
+    /// The readiness reported in this sequencer's last heartbeat.
     was_ready: bool,
-    /// Since when its process is about to end.
+    /// When a graceful shutdown began, if one is in progress.
     leaving_since: Option<Nanos>,
-    /// When another sequencer was last ready.
+    /// When another sequencer last reported that it is ready to lead.
     successor_heard_at: Option<Nanos>,
-    /// A gateway waits for an incarnation.
+    /// Whether a gateway is waiting for an incarnation, so that the leader should send `UsedIncarnations`.
     are_incarnations_wanted: bool,
 }
 
 impl<T: Transport> SequencerNode<T> {
-    /// A sequencer without any history.
+    /// Creates a standby with an empty log.
     pub fn new(settings: SequencerSettings, agenda: Box<dyn Agenda>, mut ports: SequencerPorts<T>) -> Self {
-        // A leader needs nothing of the stream, and a standby can wait for it.
+        // Incoming frames need not wake the thread: a leader ignores them, and a standby is not
+        // latency-sensitive.
         ports.subscription.set_wakeups(false);
         Self {
             settings,
@@ -155,13 +167,13 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
-    /// Whether it leads.
+    /// Whether this sequencer is the leader.
     #[must_use]
     pub fn leads(&self) -> bool {
         matches!(self.state, SequencerState::Leader(_))
     }
 
-    /// The parent of its own epoch, if it leads.
+    /// The last position before this sequencer's epoch, or `None` if it is not the leader.
     #[must_use]
     pub fn parent(&self) -> Option<Position> {
         match &self.state {
@@ -170,25 +182,26 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
-    /// The last position that it stamped or received.
+    /// The position of the last frame sequenced or received.
     #[must_use]
     pub fn position(&self) -> Position {
         self.following.last()
     }
 
-    /// The last position that it knows to be committed.
+    /// The last position known to be committed.
     #[must_use]
     pub fn committed(&self) -> Position {
         if self.is_unproven { Position::GENESIS } else { self.following.committed() }
     }
 
-    /// The epoch that it leads or follows.
+    /// The epoch that this sequencer leads or follows.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.following.epoch()
     }
 
-    /// The sequenced stream, which answers followers while the process ends.
+    /// The outgoing frame stream, exposed so that the service can keep serving retransmissions during
+    /// shutdown.
     pub fn publication(&mut self) -> &mut T::Publication {
         &mut self.ports.publication
     }
@@ -208,7 +221,7 @@ impl<T: Transport> SequencerNode<T> {
                     self.schedule_reads();
                     self.handle_leading(now, from, leading);
                 }
-                // The list only grows.
+                // The quarantine list is append-only, so a shorter list is stale.
                 Message::Quarantined(list) if list.len() > self.quarantined.len() => self.quarantined = list,
                 Message::OperatorCommands(list) => self.operator_commands = list,
                 Message::TakeSnapshot => {
@@ -232,7 +245,8 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// An epoch was granted: to this process, or to another one, so that this one's epoch ends.
+    /// Handles the grant of an epoch. A newer grant ends this sequencer's current role, and makes it a
+    /// candidate if the grant names this process.
     fn handle_grant(&mut self, now: Nanos, grant: Grant) {
         if let SequencerState::Leader(leader) = &mut self.state
             && (leader.grant.epoch, leader.grant.nonce) == (grant.epoch, grant.nonce)
@@ -247,7 +261,8 @@ impl<T: Transport> SequencerNode<T> {
         let is_own = grant.sequencer == self.settings.node
             && (grant.nonce == self.settings.token || planted(Fault::ContinueEpoch));
         if is_own {
-            // The candidacy stands on the committed position, which does not move from here on.
+            // Apply everything committed so far. The candidacy builds on the committed position, which must
+            // not move until the epoch begins.
             self.apply_committed();
             if grant.adopted == AdoptedHistory::MayLack && self.following.last() != Position::GENESIS {
                 tracing::warn!(epoch = %grant.epoch, "this process may hold discarded frames: it starts from the loggers' logs");
@@ -263,14 +278,14 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
-    /// Forgets all history.
+    /// Discards all state derived from the log, as if the process had just started.
     fn forget(&mut self) {
         self.following = CommittedStream::new(Position::GENESIS, REMEMBERED_POSITIONS);
         self.committed_state.restore(StreamState::default(), &[]);
         self.is_unproven = false;
     }
 
-    /// Leaves every epoch below this one.
+    /// Becomes a standby and ignores epochs below `epoch` from now on.
     fn step_down(&mut self, epoch: Epoch) {
         self.highest_epoch = epoch;
         self.leader_heartbeat = None;
@@ -284,8 +299,8 @@ impl<T: Transport> SequencerNode<T> {
             }
             SequencerState::Leader(leader) => {
                 tracing::warn!(own = %leader.grant.epoch, later = %epoch, uncommitted = self.following.uncommitted(), "another epoch was granted: stamping ends here");
-                // The uncommitted tail may become void, so this ring must not repair it, now or in a later epoch of this
-                // process.
+                // The next leader may truncate the uncommitted tail. Drop it from the retransmission ring, so
+                // that it is never resent, even if this process leads again later.
                 let session = self.settings.names.of(StreamKind::Sequenced, leader.grant.epoch);
                 self.ports.publication.begin_session(session, self.committed().seq.next().0);
                 self.ports.publication.set_muted(true);
@@ -296,7 +311,8 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
-    /// Receives only answers to this epoch's requests: frames of other sessions that are still on their way are void here.
+    /// Switches the subscription to the history session of `epoch`, which carries only the loggers' responses
+    /// to its candidate. This discards frames from earlier leaders that are still in flight.
     fn subscribe_to_history(&mut self, epoch: Epoch) {
         let next = self.following.committed().seq.next();
         self.ports.subscription.begin_session(self.settings.names.of(StreamKind::History, epoch), next.0);
@@ -310,7 +326,8 @@ impl<T: Transport> SequencerNode<T> {
 
     fn receive_acks(&mut self) -> anyhow::Result<usize> {
         let Self { state, following, ports, settings, .. } = self;
-        // A candidate adopts behind the position that was committed when it was granted its epoch.
+        // A candidate ignores acknowledgements. It adopts the log after the position that was committed at
+        // the grant, so that position must not move.
         let counts = !matches!(state, SequencerState::Candidate(_));
         let mut handle = |ack: Option<Ack>| {
             if let Some(ack) = ack.filter(|ack| counts && ack.cluster == settings.cluster) {
@@ -341,7 +358,7 @@ impl<T: Transport> SequencerNode<T> {
         self.is_unproven &= !(self.leads() && self.following.commit_tracker().is_open());
     }
 
-    /// Receives the leader's stream, or the best log.
+    /// Receives frames: the leader's stream for a standby, or the log to adopt for a candidate.
     fn receive_stream(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let mut work = match &mut self.state {
             SequencerState::Standby => self.catch_up(now)? + self.receive_from_leader(now)?,
@@ -357,7 +374,7 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// Begins the epoch on the adopted log.
+    /// Turns the candidate into the leader. The new epoch continues the adopted log, which ends at `parent`.
     fn begin(&mut self, now: Nanos, parent: Position) -> anyhow::Result<()> {
         let SequencerState::Candidate(candidate) =
             std::mem::replace(&mut self.state, SequencerState::Standby)
@@ -369,7 +386,7 @@ impl<T: Transport> SequencerNode<T> {
         let grant = candidacy.grant().clone();
         let (time, clock_step) = (self.time(now), self.clock_step);
         let Self { following, ports, settings, committed_state, .. } = self;
-        // All frames behind the committed position come from the adopted log.
+        // Passing `GENESIS` drops all buffered uncommitted frames. The adopted log replaces them.
         following.handle_epoch(grant.epoch, Position::GENESIS);
         let (mut present, mut adopted) = (committed_state.ledger.clone(), Vec::new());
         for (position, entry) in adopted_log.entries() {
@@ -383,7 +400,8 @@ impl<T: Transport> SequencerNode<T> {
             .begin_session(settings.names.of(StreamKind::History, grant.epoch), parent.seq.0 + 1);
         ports.publication.begin_session(session, adopted_log.tail_begins_at());
         ports.publication.set_muted(false);
-        // Some followers may lack the tail. It is sent again, so that they need not ask for it.
+        // Republish the tail of the adopted log, so that followers that lack it need not request
+        // retransmission.
         for frame in adopted_log.tail() {
             ports.publication.publish(frame);
         }
@@ -392,7 +410,8 @@ impl<T: Transport> SequencerNode<T> {
         stamper.set_clock_step(clock_step);
         let gateways = settings.gateways.keys().copied();
         let mut sequencer = CommandSequencer::new(settings.schema, stamper, gateways, ledger, settings.gap);
-        // A new log has missed no step.
+        // The agenda catches up on steps scheduled since the log's last timestamp. A new log has none to
+        // catch up on.
         let since = if parent == Position::GENESIS { time } else { ledger.timestamp() };
         let rules = if ledger.has_rules() { ledger.rules() } else { settings.schema.newest_rules() };
         let log = Takeover { adopted: &adopted, rules, founded: ledger.founding_commands(), since };
@@ -449,7 +468,8 @@ impl<T: Transport> SequencerNode<T> {
         Ok(())
     }
 
-    /// Stamps, publishes the frames, and follows them like those of any other leader.
+    /// Runs `stamp`, publishes each frame that it produces, and buffers the frame until it commits, as a
+    /// standby would.
     fn stamp_own<R>(
         &mut self,
         stamp: impl FnOnce(&mut CommandSequencer, &mut dyn FnMut(&[u8])) -> R,
@@ -483,7 +503,8 @@ impl<T: Transport> SequencerNode<T> {
                     };
                     let SequencerState::Leader(leader) = state else { return };
                     let room = match leader.sequencer.time_limit() <= time {
-                        // A request that arrives after a step is due must not be executed before it.
+                        // A scheduled step is due. Queue incoming requests until it has been sequenced, so
+                        // that they cannot overtake it.
                         true => 0,
                         false => settings.max_uncommitted.saturating_sub(following.uncommitted()),
                     };
@@ -512,7 +533,8 @@ impl<T: Transport> SequencerNode<T> {
         self.ports.publication.do_work(now).context("cannot publish the sequenced stream")
     }
 
-    /// Stamps everything besides newly received commands, and requests missing ones.
+    /// Does the leader's work outside the fast path: sequences queued and self-originated commands, and asks
+    /// gateways to retransmit missing ones.
     fn lead(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let time = self.time(now);
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
@@ -547,7 +569,8 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// Stamps quarantined commands, so that a replay of the log alone leaves them out too.
+    /// Records the next newly quarantined position in the log, so that a replay of the log alone also skips
+    /// that command.
     fn stamp_quarantines(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
         let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
@@ -562,13 +585,14 @@ impl<T: Transport> SequencerNode<T> {
         Ok(1)
     }
 
-    /// Stamps each operator command once. The log shows the number of the last one.
+    /// Sequences pending operator commands, using their numbers to skip any that the log already contains.
     fn stamp_operator_commands(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let operator_commands = std::mem::take(&mut self.operator_commands);
         let mut work = 0;
         for command in &operator_commands {
             let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
-            // The supervisors repeat a command until it is committed, so one without room comes again.
+            // Dropping the rest of the list is safe, because the supervisors resend each command until it
+            // commits.
             let SequencerState::Leader(leader) = &mut self.state else { break };
             if !leader.is_open_stamped || room == 0 {
                 break;
@@ -604,7 +628,8 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// Stamps which gateways are silent: their clients' orders may have to be cancelled.
+    /// Records in the log that a gateway has gone silent or come back. Cancel-on-disconnect for its clients
+    /// depends on this.
     fn stamp_gateway_presence(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
         let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
@@ -624,7 +649,7 @@ impl<T: Transport> SequencerNode<T> {
         Ok(1)
     }
 
-    /// Stamps the command behind which engines take a snapshot, if one is due.
+    /// Sequences a `Snapshot` marker if one is due. Engines take the snapshot after executing the marker.
     fn stamp_snapshot_marker(&mut self, now: Nanos, room: usize) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &self.state else { return Ok(0) };
         let at = leader.sequencer.position().seq;
@@ -662,7 +687,7 @@ impl<T: Transport> SequencerNode<T> {
         let mut work = 0;
         let is_heartbeat_due = self.leads() && now >= self.next_leader_heartbeat_at;
         if is_heartbeat_due {
-            // The heartbeat reports the latest commit.
+            // Read pending acknowledgements first, so that the heartbeat carries the latest commit index.
             self.schedule_reads();
             self.receive_acks()?;
         }
@@ -759,7 +784,8 @@ impl<T: Transport> SequencerNode<T> {
 
 impl<T: Transport> Duty for SequencerNode<T> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        // All other nodes wait for stamped commands, and for nothing else of this cycle.
+        // Fast path: sequence and publish first, because that is the only part of the cycle that other nodes
+        // are waiting for.
         let steps = self.stamp_steps(now)?;
         let stamped = steps + self.receive_commands(now)? + self.publish(now)?;
         if now < self.due && self.is_idle(now) {
@@ -796,7 +822,8 @@ impl<T: Transport> Duty for SequencerNode<T> {
     }
 }
 
-/// Follows a frame that this sequencer has just stamped.
+/// Buffers a frame that this sequencer has just produced until it commits, without verifying its checksum or
+/// chain hash again.
 fn follow_own(
     following: &mut CommittedStream<FrameUpdate>,
     bytes: &[u8],

@@ -1,4 +1,4 @@
-//! The sequencer as a service of its process: its sockets, and how it ends.
+//! Runs the sequencer in a real process: opens its sockets and handles graceful shutdown.
 
 use crate::exit_signal::ExitSignal;
 use crate::{SequencerNode, SequencerPorts, SequencerSettings, check_snapshot};
@@ -9,10 +9,10 @@ use bus::{Multicast, Publication};
 use std::os::fd::RawFd;
 use wire::Nanos;
 
-/// A leader that stops answers requests for missing frames until there was none for so long, or for three times the
-/// followers' retry interval if that is longer.
+/// A leader that is shutting down serves retransmissions until no request has arrived for this long, or for
+/// three times the followers' retry interval if that is longer.
 const FAREWELL_QUIET: Nanos = Nanos::from_millis(100);
-/// It answers no longer than this.
+/// The maximum time for which a leader keeps serving retransmissions during shutdown.
 const FAREWELL_LONGEST: Nanos = Nanos::from_millis(2_000);
 
 /// Opens a sequencer.
@@ -50,14 +50,15 @@ fn ports(started: &Started) -> anyhow::Result<SequencerPorts<Multicast>> {
 
 struct SequencerService {
     node: SequencerNode<Multicast>,
-    /// After so long without a request for missing frames, the followers have everything.
+    /// During shutdown, followers are assumed to be caught up after this long without a retransmission
+    /// request.
     quiet: Nanos,
     farewell: Option<Farewell>,
     exit_signal: Option<ExitSignal>,
 }
 
-/// A leader that stops: it reports the end of the stream, and answers requests for missing frames, since the loggers may lack
-/// the last ones too.
+/// The last phase of a leader's shutdown. The leader announces the end of its stream and keeps serving
+/// retransmissions, because it may hold the only copy of the last frames.
 #[derive(Clone, Copy, Debug)]
 struct Farewell {
     began: Nanos,
@@ -74,7 +75,7 @@ impl SequencerService {
 impl Duty for SequencerService {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         if self.farewell.is_some() {
-            // Nothing is stamped any more.
+            // The stream has ended, so stop sequencing and only serve retransmissions.
             let sent = self.node.publication().do_work(now);
             return sent.context("cannot send the end of the sequenced stream");
         }

@@ -9,42 +9,43 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use wire::{Nanos, NodeId};
 
-/// A gateway counts as gone after so many failover timeouts. Its clients' orders may be cancelled then, and no other node
-/// takes over from it, so it pays to wait.
+/// A gateway is declared silent after this many failover timeouts. Waiting is worthwhile: the declaration can
+/// cancel its clients' orders, and there is no standby to fail over to.
 const SILENT_FAILOVERS: u64 = 8;
 
 /// The settings of a sequencer.
 #[derive(Clone, Debug)]
 pub struct SequencerSettings {
-    /// The number of this node.
+    /// This node's id.
     pub node: NodeId,
-    /// Tells this process from earlier ones of the node.
+    /// Distinguishes this process from earlier processes of the same node.
     pub token: u64,
     /// The cluster, by [`wire::cluster_id`].
     pub cluster: u64,
-    /// The names of the cluster's sessions.
+    /// The MoldUDP64 session names of the cluster's streams.
     pub names: SessionNames,
-    /// Where each gateway takes requests for missing commands.
+    /// Each gateway's address for command retransmission requests.
     pub gateways: BTreeMap<NodeId, SocketAddr>,
-    /// Where the loggers take requests for frames.
+    /// Each logger's address for frame retransmission requests.
     pub loggers: BTreeMap<NodeId, SocketAddr>,
-    /// Where the sequencers take requests for frames.
+    /// Each sequencer's address for frame retransmission requests.
     pub sequencers: BTreeMap<NodeId, SocketAddr>,
-    /// The messages of the application.
+    /// Validates the application's commands.
     pub schema: &'static dyn cluster::Schema,
-    /// The timing of gap repair.
+    /// The reorder window and retransmission timing for the gateways' command streams.
     pub gap: GapConfig,
-    /// A tick is stamped after so long without a command.
+    /// The leader sequences a `Tick` after this long without a command.
     pub tick_interval: Nanos,
     /// Interval of a leader's heartbeats.
     pub leader_heartbeat_interval: Nanos,
     /// Interval of the node's heartbeats.
     pub heartbeat_interval: Nanos,
-    /// Supervisors replace a leader that is silent for so long.
+    /// Supervisors replace a leader that is silent for this long.
     pub failover: Nanos,
-    /// A gateway counts as gone after so long without a heartbeat, and a leader as not received.
+    /// How long without a heartbeat before a gateway is declared silent, or a standby reports that it has no
+    /// leader.
     pub silence_timeout: Nanos,
-    /// The most frames that may be stamped and not committed.
+    /// The maximum number of frames that may be sequenced but not yet committed.
     pub max_uncommitted: usize,
     /// The interval of snapshots.
     pub snapshots: SnapshotInterval,
@@ -53,7 +54,7 @@ pub struct SequencerSettings {
 }
 
 impl SequencerSettings {
-    /// The settings of a node of this cluster.
+    /// Derives the settings for `node` from the cluster's configuration.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64) -> Self {
         let addresses = |role| -> BTreeMap<NodeId, SocketAddr> {
@@ -72,7 +73,8 @@ impl SequencerSettings {
             loggers: addresses(Role::Logger),
             sequencers: addresses(Role::Sequencer),
             schema: configuration.schema(),
-            // Commands wait there for room. Those beyond the window would be dropped, and requested again a few hundred at a time.
+            // Under backpressure, commands queue in the reorder window, so size it for all that a gateway can
+            // have in flight. Any beyond it would be dropped, and retransmitted only a few hundred at a time.
             gap: GapConfig {
                 window: configuration.rings.reorder.max(configuration.rings.commands),
                 ..configuration.gap()

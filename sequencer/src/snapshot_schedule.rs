@@ -9,18 +9,18 @@ const MIN_REQUEST_INTERVAL: Nanos = Nanos::SECOND;
 /// The interval of snapshots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SnapshotInterval {
-    /// A snapshot is due after so many frames; 0: never by their number.
+    /// A snapshot is due after this many frames. 0 disables this trigger.
     pub commands: u64,
-    /// A snapshot is due after this time, if there were frames since the last one; 0: never by time.
+    /// A snapshot is due after this long, provided that the log has grown. 0 disables this trigger.
     pub every: Nanos,
 }
 
-/// The schedule of one epoch's sequencer.
+/// Tracks when the leader should sequence the next snapshot marker. Each epoch has its own schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SnapshotSchedule {
     interval: SnapshotInterval,
-    /// The frame of the last snapshot, and its time. Before the first snapshot of this epoch, the time is that of its
-    /// beginning.
+    /// The sequence number and time of the last snapshot. Until this epoch takes its first snapshot, the time
+    /// is the epoch's start.
     last: (Seq, Nanos),
     is_requested: bool,
 }
@@ -32,12 +32,12 @@ impl SnapshotSchedule {
         Self { interval, last: (last, now), is_requested: false }
     }
 
-    /// An operator requests a snapshot.
+    /// Requests an unscheduled snapshot.
     pub fn request(&mut self) {
         self.is_requested = true;
     }
 
-    /// Whether a snapshot is due behind frame `at`, and why.
+    /// The reason to take a snapshot after frame `at`, or `None` if none is due.
     #[must_use]
     pub fn due(&self, now: Nanos, at: Seq) -> Option<SnapshotReason> {
         let SnapshotInterval { commands, every } = self.interval;
@@ -53,7 +53,7 @@ impl SnapshotSchedule {
         enough.then_some(SnapshotReason::Schedule)
     }
 
-    /// This frame is the place of a snapshot.
+    /// Records that a snapshot marker was sequenced at `at`, which restarts the interval.
     pub fn handle_snapshot(&mut self, now: Nanos, at: Seq) {
         self.last = (at, now);
         self.is_requested = false;

@@ -1,4 +1,9 @@
-//! The stamp of a frame: number, epoch, time and chain. A command gets its position here, and nowhere else.
+//! *Stamping* turns a command into a log frame by assigning its sequence number, epoch, timestamp and chain
+//! hash. This is the only place where a command gets its position.
+//!
+//! Sequence numbers have no gaps, and timestamps never decrease unless an operator resets the time. Engines
+//! take the time from the frame instead of a clock, which keeps execution deterministic. The chain hash
+//! covers all earlier frames, so two logs that share a position also share everything before it.
 
 use app::OwnCommand;
 use cluster::{AdminCommand, ClockOffset};
@@ -8,23 +13,23 @@ use wire::{
     SourceSeq,
 };
 
-/// Stamps frames in their order.
+/// Assigns consecutive positions and monotonic timestamps to the frames of one epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Stamper {
     node: NodeId,
     epoch: Epoch,
     last: Position,
-    /// The time of the last stamp. The next one is never before it, even if the clock goes back.
+    /// The last frame's timestamp, which is a lower bound for the next one even if the clock goes backwards.
     last_time: Nanos,
     /// See [`Stamper::set_time_limit`].
     before: Nanos,
     /// See [`Stamper::set_clock_step`].
     step: ClockOffset,
-    /// Where a frame is stamped.
+    /// Reusable scratch space for the frame being stamped.
     buffer: Buffer,
 }
 
-/// Memory whose content is no part of the state.
+/// A scratch buffer whose contents are ignored by `Eq` and `Hash`.
 #[derive(Clone, Debug)]
 struct Buffer(Vec<u8>);
 
@@ -41,7 +46,7 @@ impl std::hash::Hash for Buffer {
 }
 
 impl Stamper {
-    /// Stamps in this epoch, behind `parent`.
+    /// Creates a stamper for `epoch` whose first frame follows `parent`.
     #[must_use]
     pub fn new(node: NodeId, epoch: Epoch, parent: Position, parent_time: Nanos) -> Self {
         assert!(
@@ -72,13 +77,14 @@ impl Stamper {
         self.epoch
     }
 
-    /// The time of the last stamp.
+    /// The timestamp of the last stamped frame.
     #[must_use]
     pub fn last_time(&self) -> Nanos {
         self.last_time
     }
 
-    /// Keeps every stamp before this time, even if the clock is further: another frame has to be stamped at that time first.
+    /// Clamps timestamps to below `before`, even if the clock has passed it. This reserves that time for a
+    /// scheduled step that must be sequenced first.
     pub fn set_time_limit(&mut self, before: Nanos) {
         self.before = before;
     }
@@ -89,17 +95,17 @@ impl Stamper {
         self.before
     }
 
-    /// Sets what is added to the process's clock for a stamp.
+    /// Sets the offset that is added to the process's monotonic clock to produce timestamps.
     pub fn set_clock_step(&mut self, step: ClockOffset) {
         self.step = step;
     }
 
-    /// Lets the next stamp have the present time, even if the last one is later.
+    /// Allows the next frame to carry the current time, even if the previous timestamp is later.
     pub fn reset_time(&mut self, now: Nanos) {
         self.last_time = self.last_time.min(self.step.add_to(now));
     }
 
-    /// Stamps a frame whose bytes were checked.
+    /// Stamps an already validated frame in place.
     pub fn stamp(&mut self, now: Nanos, bytes: &mut [u8]) -> Position {
         self.last_time =
             self.last_time.max(self.step.add_to(now).min(Nanos(self.before.0.saturating_sub(1))));
@@ -107,7 +113,7 @@ impl Stamper {
         self.last
     }
 
-    /// Stamps a copy of a frame whose bytes were checked, and returns it.
+    /// Copies an already validated frame, stamps the copy and returns it.
     pub fn stamp_copy(&mut self, now: Nanos, bytes: &[u8]) -> &[u8] {
         let mut frame = std::mem::take(&mut self.buffer.0);
         frame.clear();
@@ -117,7 +123,7 @@ impl Stamper {
         &self.buffer.0
     }
 
-    /// Stamps a command of the sequencer itself, and hands the frame to `out`.
+    /// Stamps a command that the sequencer itself originates, and passes the frame to `out`.
     pub fn stamp_command<B: CommandBody>(
         &mut self,
         now: Nanos,
@@ -138,7 +144,8 @@ impl Stamper {
         self.write(now, write, command.attachments.get(), out)
     }
 
-    /// Stamps an operator's command. It was parsed before.
+    /// Stamps an operator's command under its operator command number. The caller must have checked that it
+    /// decodes.
     pub fn stamp_operator_command(
         &mut self,
         now: Nanos,

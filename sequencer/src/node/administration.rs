@@ -1,4 +1,5 @@
-//! How a leader stamps its application's agenda, and which commands of operators it takes.
+//! Sequences the application's agenda (its scheduled and configuration commands), and checks operator
+//! commands against the active rules version.
 
 use super::{SequencerNode, SequencerState};
 use app::OwnCommand;
@@ -7,7 +8,7 @@ use cluster::OperatorCommand;
 use wire::{Command, Nanos};
 
 impl<T: Transport> SequencerNode<T> {
-    /// Stamps the steps that are due, each with its own time.
+    /// Sequences the agenda's scheduled steps that are due, each timestamped with its scheduled time.
     pub(super) fn stamp_steps(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let (time, mut work) = (self.time(now), 0);
         while let SequencerState::Leader(leader) = &mut self.state
@@ -23,7 +24,7 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// Stamps the agenda's other commands.
+    /// Sequences the agenda's unscheduled commands, as far as the limit on uncommitted frames allows.
     pub(super) fn stamp_agenda(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let (time, limit, mut work) = (self.time(now), self.settings.max_uncommitted, 0);
         while matches!(&self.state, SequencerState::Leader(leader) if leader.is_open_stamped)
@@ -42,8 +43,8 @@ impl<T: Transport> SequencerNode<T> {
         Ok(commands.len())
     }
 
-    /// An operator has taken the time back. The agenda continues with its first step after the present, and a snapshot records the
-    /// reset for readers that search by time.
+    /// Handles an operator's `ResetTime`. Restarts the agenda at its first step after the current time, and
+    /// requests a snapshot, which records the reset for readers that search the log by time.
     pub(super) fn handle_time_reset(&mut self, now: Nanos) {
         let time = self.time(now);
         let SequencerState::Leader(leader) = &mut self.state else { return };
@@ -53,8 +54,9 @@ impl<T: Transport> SequencerNode<T> {
         tracing::warn!("an operator has taken the time of the log back to the present");
     }
 
-    /// Whether all engines can execute an operator command: one of an earlier release stops at a command of later rules.
-    /// Notes a change of the rules.
+    /// Whether the active rules version allows this operator command. Sequencing a newer command would stop
+    /// any engine that still runs an older release. If the command activates newer rules, this also updates
+    /// the leader's rules version.
     pub(super) fn is_supported_by_engines(&mut self, order: &OperatorCommand) -> bool {
         let SequencerState::Leader(leader) = &mut self.state else { return false };
         let Some(since) = self.settings.schema.required_rules(&order.command) else { return true };

@@ -1,4 +1,5 @@
-//! A candidate: a sequencer that was granted an epoch, and collects promises and the best log.
+//! The candidate role: performs the I/O for a `Candidacy` by requesting promises and fetching the log to
+//! adopt.
 
 use super::standby::restore;
 use super::{SequencerNode, SequencerState};
@@ -11,11 +12,11 @@ use std::collections::VecDeque;
 use wire::command::AdoptedHistory;
 use wire::{Frame, Nanos, NodeId, Position};
 
-/// A candidate that fetches in bulk waits so long for the next frames: several times as long as a connection to a dead
-/// logger takes.
+/// How long a bulk fetch may deliver nothing before the candidate treats it as stalled. This is several times
+/// as long as a connection attempt to a dead logger takes.
 const BULK_PATIENCE: Nanos = Nanos::from_millis(2_000);
 
-/// What a candidate has of its epoch.
+/// The state that a sequencer keeps between the grant of an epoch and its first frame.
 #[derive(Debug)]
 pub(super) struct CandidateState {
     pub(super) candidacy: Candidacy,
@@ -24,18 +25,19 @@ pub(super) struct CandidateState {
     pub(super) fetch: Option<(NodeId, Position)>,
 }
 
-/// The log that a candidate adopts, behind the committed position.
+/// The frames that a candidate has fetched beyond its committed position.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct AdoptedLog {
     committed: Position,
     entries: Vec<(Position, FrameUpdate)>,
-    /// The last frames, which the new leader sends again.
+    /// The bytes of the last frames, which the new leader republishes.
     tail: VecDeque<Box<[u8]>>,
     tail_limit: usize,
 }
 
 impl AdoptedLog {
-    /// An empty log behind `committed`, which keeps the bytes of its last `tail_limit` frames.
+    /// Creates an empty log that continues after `committed` and retains the bytes of its last `tail_limit`
+    /// frames.
     pub(crate) fn new(committed: Position, tail_limit: usize) -> Self {
         Self { committed, entries: Vec::new(), tail: VecDeque::new(), tail_limit }
     }
@@ -58,12 +60,12 @@ impl AdoptedLog {
         Ok(())
     }
 
-    /// The last position.
+    /// The position of the last fetched frame, or the committed position if there is none.
     pub(crate) fn last(&self) -> Position {
         self.entries.last().map_or(self.committed, |(position, _)| *position)
     }
 
-    /// All frames, in order.
+    /// The position and state update of each fetched frame, in order.
     pub(crate) fn entries(&self) -> impl Iterator<Item = (Position, FrameUpdate)> + '_ {
         self.entries.iter().cloned()
     }
@@ -78,14 +80,14 @@ impl AdoptedLog {
         self.tail.iter().map(|bytes| &**bytes)
     }
 
-    /// The number of the first frame of the tail, or of the next frame if the tail is empty.
+    /// The sequence number of the first frame in the tail, or of the next frame if the tail is empty.
     pub(crate) fn tail_begins_at(&self) -> u64 {
         self.last().seq.0 + 1 - self.tail.len() as u64
     }
 }
 
 impl<T: Transport> SequencerNode<T> {
-    /// Receives the best log from the logger that holds it.
+    /// Receives frames of the log to adopt from the logger that holds it, unless a bulk fetch is running.
     pub(super) fn receive_from_holder(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Self { state: SequencerState::Candidate(candidate), ports, .. } = self else { return Ok(0) };
         let CandidateState { candidacy, adopted_log, .. } = &mut **candidate;
@@ -114,7 +116,7 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// Fetches the best log in bulk, from any log that holds its last position.
+    /// Fetches the log to adopt in bulk, from any logger whose log contains its last position.
     pub(super) fn fetch_best_log(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let mut work = 0;
         while work < MAX_ACTIONS_PER_CYCLE {
@@ -134,7 +136,7 @@ impl<T: Transport> SequencerNode<T> {
             else {
                 break;
             };
-            // `Candidacy` decides how long to wait for the holder in the stream.
+            // Pass no request time, because `Candidacy` applies its own timeout to the holder's stream.
             let progress = Progress::behind(adopted_log.last(), *upto, None);
             let Some(action) = ports.catch_up.poll(now, &progress) else { break };
             work += 1;
@@ -159,7 +161,8 @@ impl<T: Transport> SequencerNode<T> {
             }
         }
         if let SequencerState::Candidate(candidate) = &mut self.state
-            // The first frames take longer than an answer in the stream.
+            // A bulk fetch takes longer to start than a retransmission. Report progress meanwhile, so that
+            // the candidacy's shorter timeout does not fire.
             && self.ports.catch_up.silence(now).is_some_and(|silence| silence < BULK_PATIENCE)
         {
             candidate.candidacy.handle_fetched(now, candidate.adopted_log.last());
@@ -199,16 +202,18 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// Begins to adopt a log: from its holder, as a rule; in bulk if much is missing, if this sequencer has no history, or
-    /// if a holder has not answered before, since the frames may be in its archive.
+    /// Starts fetching the log to adopt, normally by retransmission from its holder. A bulk fetch is used if
+    /// the gap is large or this sequencer has no history. It is also used after a holder has failed to
+    /// respond, because the frames may have moved to the archive.
     fn fetch(&mut self, now: Nanos, after: Position, upto: Position, is_first: bool) {
         if after == Position::GENESIS {
             self.forget();
         }
-        // A snapshot may have moved it on since the epoch was granted.
+        // Re-read the committed position, which loading a snapshot may have advanced since the grant.
         let after = self.following.committed();
         let Self { state: SequencerState::Candidate(candidate), ports, settings, .. } = self else { return };
-        // Another holder's log may have another tail, so nothing fetched from the last one counts.
+        // Discard anything fetched from a previous holder, because the new holder's log may have a different
+        // tail.
         candidate.adopted_log = AdoptedLog::new(after, settings.max_uncommitted);
         let progress = Progress::behind(after, upto, None);
         if is_first {

@@ -1,4 +1,5 @@
-//! Whether this sequencer should lead: its clock is confirmed, it gets processor time, and its process is not about to end.
+//! Decides whether this sequencer is fit to lead: its clock is confirmed, it is not starved of CPU, and it is
+//! not shutting down.
 
 use super::{SequencerNode, SequencerState};
 use bus::Transport;
@@ -6,19 +7,21 @@ use cluster::NodeHeartbeat;
 use wire::Nanos;
 
 impl<T: Transport> SequencerNode<T> {
-    /// The time for a stamp.
+    /// Converts the monotonic time `now` to the time used for frame timestamps.
     pub(super) fn time(&self, now: Nanos) -> Nanos {
         self.clock_step.add_to(now)
     }
 
-    /// Supervisors prefer a ready sequencer, and replace a leader that is not.
+    /// Whether this sequencer is fit to lead. Supervisors prefer a ready sequencer, and replace an unready
+    /// leader when one is available.
     pub(super) fn is_ready(&self) -> bool {
         self.ports.control.is_clock_confirmed()
             && !self.ports.control.stands_still()
             && self.leaving_since.is_none()
     }
 
-    /// Adopts a confirmed step of the clock, and stops leading if a majority has another time.
+    /// Applies any confirmed clock step, and steps down if a majority of the loggers' hosts disagrees with
+    /// this node's time.
     pub(super) fn check_clock(&mut self) {
         self.clock_step = self.ports.control.adopted_step();
         let SequencerState::Leader(leader) = &mut self.state else { return };
@@ -35,8 +38,11 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
-    /// The process is about to end. A leader asks to be replaced, and stamps until it is. Returns true once the process need not wait
-    /// any more: it is replaced, no other sequencer is ready, or waiting has taken as long as a failover would.
+    /// Drives a graceful handover during shutdown. A leader asks to be replaced and keeps sequencing in the
+    /// meantime.
+    ///
+    /// Returns true once there is no reason to wait: this sequencer is not the leader, no other sequencer is
+    /// ready, or the failover timeout has passed.
     pub fn hand_over(&mut self, now: Nanos) -> bool {
         if self.leaving_since.is_none() {
             (self.leaving_since, self.due) = (Some(now), now);

@@ -1,4 +1,4 @@
-//! A standby: it follows the leader, from a snapshot on if it has no history.
+//! The standby role: follows the leader's log, starting from a snapshot if this sequencer has no history.
 
 use super::{REMEMBERED_POSITIONS, SequencerNode, SequencerPorts};
 use crate::committed_state::{CommittedState, FrameUpdate};
@@ -9,7 +9,7 @@ use cluster::{CommittedStream, LeaderHeartbeat};
 use wire::{Epoch, Frame, Nanos, NodeId};
 
 impl<T: Transport> SequencerNode<T> {
-    /// Follows another sequencer that leads.
+    /// Handles another sequencer's leader heartbeat, and starts following its epoch if that is new.
     pub(super) fn handle_leading(&mut self, now: Nanos, from: NodeId, leading: LeaderHeartbeat) {
         if leading.epoch < self.highest_epoch || leading.nonce == self.settings.token {
             return;
@@ -19,8 +19,8 @@ impl<T: Transport> SequencerNode<T> {
         }
         (self.leader_heartbeat, self.leader_heartbeat_at) = (Some(leading), now);
         let news = self.following.handle_epoch(leading.epoch, leading.parent);
-        // By acknowledgements alone, a sequencer that comes from far behind would take nothing for committed before the
-        // epoch's first frame.
+        // Adopt the leader's commit index. A lagging standby cannot count acknowledgements until it reaches
+        // the epoch's first frame, which names the voters.
         self.following.handle_leader_commit(leading.epoch, leading.committed);
         if let Some(from_seq) = news {
             tracing::info!(epoch = %leading.epoch, sequencer = %from, from = %from_seq, "following another sequencer");
@@ -31,7 +31,7 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
-    /// Takes committed frames from the stream, the loggers' logs or a snapshot, as [`archive::CatchUp`] decides.
+    /// Catches up from the live stream, the loggers' logs or a snapshot, as [`archive::CatchUp`] decides.
     pub(super) fn catch_up(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Some(leading) = self.leader_heartbeat else { return Ok(0) };
         let Self {
@@ -100,7 +100,7 @@ fn progress(
     Progress::behind(following.last(), leading.committed, requested_since)
 }
 
-/// Restores the state of a snapshot.
+/// Loads `state` from a snapshot, and returns a stream that resumes at the snapshot's position.
 pub(super) fn restore(
     snapshot: &SnapshotMetadata,
     state: &mut CommittedState,
@@ -112,10 +112,10 @@ pub(super) fn restore(
     Ok(CommittedStream::resume(at, REMEMBERED_POSITIONS, state.ledger.epoch_info().cloned()))
 }
 
-/// Checks whether a sequencer can begin with a snapshot.
+/// Checks that a sequencer can start from this snapshot.
 ///
 /// # Errors
-/// The reason why it cannot.
+/// The snapshot's definitions or stream state are malformed.
 pub fn check_snapshot(snapshot: &SnapshotMetadata) -> Result<(), String> {
     let definitions = snapshot.definitions();
     if wire::prelude::messages(definitions).map(<[u8]>::len).sum::<usize>() < definitions.len() {

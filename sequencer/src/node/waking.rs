@@ -1,23 +1,26 @@
-//! When the sequencer's thread wakes. Commands wake it at once; the other groups are read when it is awake anyway.
+//! Decides when the sequencer's thread wakes up. Commands wake it immediately; other input is normally read
+//! when it is awake anyway.
 
 use super::{SequencerNode, SequencerPorts, SequencerState};
 use bus::{Publication, Socket, Subscription, Transport};
 use wire::Nanos;
 
 impl<T: Transport> SequencerNode<T> {
-    /// The next receive reads the groups that do not wake the thread.
+    /// Makes the next receive poll the acknowledgements and the frame stream, which normally do not wake the
+    /// thread.
     pub(super) fn schedule_reads(&mut self) {
         self.ports.acks.schedule_read();
         self.ports.subscription.schedule_read();
     }
 
-    /// Whether the epoch's opening or the next commands wait for acknowledgements.
+    /// Whether acknowledgements should wake the leader: its epoch is not open yet, or it has used more than
+    /// half of its limit on uncommitted frames.
     pub(super) fn needs_acks(&self) -> bool {
         let is_tight = self.following.uncommitted() > self.settings.max_uncommitted / 2;
         self.leads() && (is_tight || !self.following.commit_tracker().is_open())
     }
 
-    /// When a gateway is asked for missing commands.
+    /// When the next retransmission request to a gateway is due.
     pub(super) fn next_request_at(&self) -> Option<Nanos> {
         match &self.state {
             SequencerState::Leader(leader) => leader.sequencer.next_deadline(),
@@ -25,7 +28,8 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
-    /// Whether nothing was received that needs work at once, and all stamped frames are sent.
+    /// Whether the rest of the cycle can be skipped: no urgent input is pending, and all sequenced frames
+    /// have been sent.
     pub(super) fn is_idle(&self, now: Nanos) -> bool {
         let SequencerPorts { control, acks, publication, subscription, catch_up, .. } = &self.ports;
         let has_data = control.is_urgent() || acks.may_have_data() || subscription.may_have_data();
@@ -37,7 +41,7 @@ impl<T: Transport> SequencerNode<T> {
         !has_data && !is_due && !catch_up.is_active() && !self.needs_acks()
     }
 
-    /// When there is work though nothing is received.
+    /// The earliest timer deadline, at which the thread must wake even if nothing arrives.
     pub(super) fn deadline(&self) -> Option<Nanos> {
         let role = match &self.state {
             SequencerState::Standby => None,
@@ -50,7 +54,8 @@ impl<T: Transport> SequencerNode<T> {
                     .subtract_from(leader.sequencer.last_time().saturating_add(self.settings.tick_interval));
                 let asks = leader.sequencer.next_deadline();
                 let silence = leader.gateway_monitor.next_deadline().filter(|_| leader.is_open_stamped);
-                // A step that waits for the epoch's opening or for room is stamped after an acknowledgement.
+                // Set no timer for a step that is blocked on the epoch opening or on the uncommitted limit.
+                // An acknowledgement will wake the thread.
                 let has_room = self.following.uncommitted() < self.settings.max_uncommitted;
                 let step = (leader.is_open_stamped && has_room)
                     .then(|| self.clock_step.subtract_from(leader.sequencer.time_limit()));

@@ -1,9 +1,11 @@
-//! Decides from the reports of sequencer and engines whether new orders are refused, and why. No I/O:
-//! messages and time come in, a reason comes out.
+//! Decides when the gateway sheds new orders because the cluster is falling behind. This module does no I/O.
 //!
-//! No node reports how full a ring is. Every engine reports the last position that it has executed, and the
-//! gateway knows the last committed one. What lies between waits for that engine, in its ring or in the
-//! network. This also holds for an engine that is frozen and reports nothing.
+//! The gateway sheds when there is no leader, when too many frames are uncommitted, or when the hot engine or
+//! its successor has a large backlog. High and low watermarks keep the decision from flapping.
+//!
+//! An engine's backlog is not read from its queue. It is the distance from the engine's last executed
+//! position to the commit index, which includes frames that are still in the network, and keeps growing if
+//! the engine is frozen and reports nothing.
 
 use cluster::status::Overload;
 use cluster::{HotEngine, LeaderHeartbeat, NodeHeartbeat};
@@ -11,32 +13,33 @@ use frontend::WatermarkGauge;
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId, Seq};
 
-/// How far the exchange may fall behind before new orders are refused, and how long reports count.
+/// The thresholds and timeouts that decide when new orders are shed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct BackpressureLimits {
-    /// Committed frames that may wait for an engine: the length of its ring.
+    /// The maximum backlog of committed frames for an engine: the capacity of its input ring.
     pub engine_backlog: usize,
-    /// Frames that may be stamped and not committed: there the sequencer stops stamping.
+    /// The number of uncommitted frames at which the sequencer pauses.
     pub uncommitted: usize,
-    /// Silence after which no sequencer leads. Longer than a failover takes.
+    /// The cluster counts as leaderless after this long without a leader heartbeat. Must exceed the duration
+    /// of a failover.
     pub leader_timeout: Nanos,
-    /// How long an engine's last report counts. Longer than the time between two reports.
+    /// How long an engine's progress report stays fresh. Must exceed the interval between reports.
     pub report_validity: Nanos,
-    /// How long new orders are refused for a successor that lags. It has to catch up before it is waited for
-    /// again.
+    /// The longest time for which orders are shed to let a lagging successor engine catch up. After that, its
+    /// backlog is ignored until it has caught up.
     pub successor_patience: Nanos,
 }
 
-/// Below this share of its ring the successor has caught up, in per cent.
+/// The successor engine counts as caught up once its backlog is below this percentage of its ring.
 const CAUGHT_UP_PERCENT: u64 = 10;
 
-/// The last report of an engine.
+/// An engine's last known progress, from a heartbeat or an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct EngineReport {
     at: Nanos,
     /// The last position that the engine has executed.
     executed: Seq,
-    /// Committed frames that waited for the engine at that time.
+    /// The engine's backlog of committed frames at the time of the report.
     waiting: u64,
 }
 
@@ -46,7 +49,8 @@ pub(crate) struct Backpressure {
     limits: BackpressureLimits,
     /// Time of the last leader heartbeat; `None` before the first.
     heartbeat_at: Option<Nanos>,
-    /// Time of the last check. A gateway checks in every cycle.
+    /// When `overload` was last called. The gateway calls it every cycle, so a long gap means that the
+    /// gateway itself was stalled.
     checked_at: Option<Nanos>,
     uncommitted: WatermarkGauge,
     /// The hot engine and its successor.
@@ -54,12 +58,12 @@ pub(crate) struct Backpressure {
     engines: BTreeMap<NodeId, EngineReport>,
     engine: WatermarkGauge,
     successor: WatermarkGauge,
-    /// Since when the successor lags without having caught up.
+    /// When the successor engine began lagging. Cleared once it has caught up.
     lags_since: Option<Nanos>,
 }
 
 impl Backpressure {
-    /// Begins without any report; nothing is refused.
+    /// Creates a tracker that reports no overload until the first reports arrive.
     pub(crate) fn new(limits: BackpressureLimits) -> Self {
         Self {
             heartbeat_at: None,
@@ -74,29 +78,29 @@ impl Backpressure {
         }
     }
 
-    /// The sequencer of the followed epoch reports its positions.
+    /// Records that the leader is alive, and how many of its frames are uncommitted.
     pub(crate) fn handle_leader_heartbeat(&mut self, now: Nanos, heartbeat: &LeaderHeartbeat) {
         self.heartbeat_at = Some(now);
         self.uncommitted.update(heartbeat.last.seq.0.saturating_sub(heartbeat.committed.seq.0));
     }
 
-    /// An engine or a supervisor reports which engine is hot, and its successor. An engine that has just
-    /// become hot does not know its successor. The supervisors do; they alone name the engine that writes
-    /// snapshots.
+    /// Records which engine is hot and which is its successor. Within a term, the supervisors' announcement
+    /// overrides the engine's own, because only they know the designated successor. Theirs is recognisable
+    /// because it names a snapshot writer.
     pub(crate) fn handle_hot(&mut self, hot: HotEngine) {
         let is_newer = self.hot.is_none_or(|known| {
             hot.rank() > known.rank() || hot.rank() == known.rank() && hot.snapshot_writer.is_some()
         });
         if is_newer {
             if self.hot.and_then(|known| known.successor) != hot.successor {
-                // A new successor gets its own time to catch up.
+                // Give a new successor a fresh grace period to catch up.
                 self.lags_since = None;
             }
             self.hot = Some(hot);
         }
     }
 
-    /// An engine reports that it is alive. `committed` is the last committed position.
+    /// Updates an engine's backlog from its heartbeat. `committed` is the gateway's commit index.
     pub(crate) fn handle_engine_heartbeat(
         &mut self,
         now: Nanos,
@@ -104,14 +108,14 @@ impl Backpressure {
         heartbeat: &NodeHeartbeat,
         committed: Seq,
     ) {
-        // This report and the engine's events come over two channels, so the highest position counts. An
-        // engine that is not ready may have started again: then only its report counts.
+        // Heartbeats and events use separate channels and can be reordered, so keep the highest position. An
+        // unready engine may have restarted and fallen back, so trust only its heartbeat.
         let known = self.engines.get(&engine).filter(|_| heartbeat.ready);
         let executed = known.map_or(Seq(0), |report| report.executed).max(heartbeat.position.seq);
         self.record(now, engine, executed, committed);
     }
 
-    /// An event shows that its engine has executed this frame.
+    /// Updates an engine's backlog from one of its events, which proves that it has executed frame `cause`.
     pub(crate) fn handle_event(&mut self, now: Nanos, engine: NodeId, cause: Seq, committed: Seq) {
         let known = self.engines.get(&engine).map_or(Seq(0), |report| report.executed);
         self.record(now, engine, cause.max(known), committed);
@@ -122,7 +126,7 @@ impl Backpressure {
         self.engines.insert(engine, EngineReport { at, executed, waiting });
     }
 
-    /// Returns why new orders are refused now, if they are.
+    /// The reason to shed new orders now, if any.
     pub(crate) fn overload(&mut self, now: Nanos, committed: Seq) -> Option<Overload> {
         let BackpressureLimits { leader_timeout, successor_patience, .. } = self.limits;
         let engine_backlog = self.waiting_for(now, self.hot.map(|hot| hot.engine), committed);
@@ -135,7 +139,8 @@ impl Backpressure {
             self.lags_since = None;
         }
         let is_waited_for = self.lags_since.is_some_and(|since| now.since(since) < successor_patience);
-        // A gateway that stood still has received nothing meanwhile. That is not the leader's silence.
+        // If the gateway itself was stalled, it could not receive heartbeats. Restart the timeout instead of
+        // blaming the leader.
         if self.checked_at.is_some_and(|at| now.since(at) >= leader_timeout) {
             self.heartbeat_at = self.heartbeat_at.map(|_| now);
         }
@@ -153,8 +158,9 @@ impl Backpressure {
         }
     }
 
-    /// Committed frames that wait for an engine. While its last report counts, what was committed since is on
-    /// its way. A silent engine has executed nothing since its last report, as far as is known.
+    /// Estimates an engine's backlog of committed frames. While its last report is fresh, frames committed
+    /// since then are assumed to be in flight. Once the report is stale, the engine is assumed to have
+    /// executed nothing since.
     fn waiting_for(&self, now: Nanos, engine: Option<NodeId>, committed: Seq) -> u64 {
         let Some(report) = engine.and_then(|engine| self.engines.get(&engine)) else { return 0 };
         if now.since(report.at) < self.limits.report_validity {
@@ -258,7 +264,7 @@ mod tests {
             let committed = Seq(5_000);
             backpressure.handle_leader_heartbeat(Nanos(now), &leading(0));
             backpressure.handle_engine_heartbeat(Nanos(now), HOT, &present(5_000, true), committed);
-            // An engine that is not ready may have started again, so its report counts as it is.
+            // Report the successor as not ready, so that its position is allowed to move backwards.
             backpressure.handle_engine_heartbeat(
                 Nanos(now),
                 SUCCESSOR,
@@ -359,7 +365,7 @@ mod tests {
         })
     }
 
-    /// A model that decides from the whole history and remembers nothing.
+    /// A stateless reference model that recomputes each decision from the full history.
     struct Model<'m>(&'m [Step]);
 
     impl Model<'_> {
@@ -381,7 +387,7 @@ mod tests {
             of_highest().rfind(|hot| hot.snapshot_writer.is_some()).or(of_highest().next())
         }
 
-        /// How many frames wait for this engine.
+        /// The engine's backlog in frames.
         fn waiting(&self, engine: Option<NodeId>) -> u64 {
             let reports = self.0.iter().rev().filter_map(|step| match step.report {
                 Report::Present(by, executed, ready) if Some(by) == engine => Some((step, executed, ready)),
@@ -404,14 +410,14 @@ mod tests {
             self.waiting(self.hot().and_then(|hot| hot.successor))
         }
 
-        /// Whether a level is high: the last level outside the watermarks decides.
+        /// Models the hysteresis: the most recent reading outside the band between the watermarks decides.
         fn is_high(&self, level: impl Fn(&Model<'_>) -> u64, capacity: u64) -> bool {
             let readings = (0..self.0.len()).rev().map(|step| level(&self.upto(step)) * 100);
             let mut clear = readings.filter(|level| *level >= 90 * capacity || *level < 70 * capacity);
             clear.next().is_some_and(|level| level >= 90 * capacity)
         }
 
-        /// Since when the successor lags without having caught up.
+        /// When the successor engine began lagging, unless it has caught up since.
         fn lags_since(&self) -> Option<u64> {
             let successor = |step: usize| self.upto(step).hot().and_then(|hot| hot.successor);
             let last = self.0.len() - 1;

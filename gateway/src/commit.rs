@@ -1,5 +1,9 @@
-//! Holds events until the commands that caused them are committed. So a change of sequencers cannot lose what
-//! was reported to a client.
+//! Holds each event until its originating command (its *cause*) is committed, so that a sequencer failover
+//! cannot undo a result that a client has seen.
+//!
+//! The hot engine executes speculatively, in parallel with replication, so that the commit adds no network
+//! hop. A new leader may drop an uncommitted command and reuse its sequence number. The gate therefore checks
+//! the cause's chain hash as well, and discards events from an abandoned history.
 
 use cluster::CommittedStream;
 use cluster::planted::{Fault, planted};
@@ -8,19 +12,20 @@ use wire::{Event, Outbound};
 /// What to do with the next event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Release {
-    /// Its cause is committed: clients may be told.
+    /// The originating command is committed, so the event may be sent to clients.
     Deliver,
-    /// Its cause is not committed yet.
+    /// The originating command is not committed yet. Check the event again later.
     Wait,
-    /// Its cause is not part of the followed history. An event with the same number and other content will
-    /// follow.
+    /// The originating command was dropped in a failover. Discard the event; a different one will reuse its
+    /// number.
     Void,
 }
 
-/// Checks events in their order, and remembers the last one that was released.
+/// Releases events in order as their originating commands commit, and tracks the last one released.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct CommitGate {
-    /// Whether events wait for the commit. Without, an acknowledged order can be lost: for measurements only.
+    /// Whether events wait for the commit. Disabling this can lose acknowledged orders, so it is only for
+    /// benchmarks.
     is_enabled: bool,
     released: Outbound,
     void_events: u64,
@@ -31,20 +36,21 @@ impl CommitGate {
         Self { is_enabled, released: Outbound(0), void_events: 0 }
     }
 
-    /// The events up to this one are known from a snapshot.
+    /// Marks all events up to `event` as released, because a snapshot covers them.
     pub(crate) fn skip_to(&mut self, event: Outbound) {
         self.released = event;
     }
 
-    /// Checks the next event. One that may be delivered counts as released.
+    /// Decides what to do with the next event, and marks it as released if it may be delivered.
     pub(crate) fn check<I>(&mut self, event: &Event<'_>, stream: &CommittedStream<I>) -> Release {
         let cause = event.cause();
         if self.is_enabled {
             if cause.seq > stream.committed().seq {
                 return Release::Wait;
             }
-            // A cause that is too old to be remembered is in the history: the engine that publishes this
-            // epoch's events has executed its first frame, and so everything that leads up to it.
+            // `holds` returns `None` for a command older than its window, and such an event is safe to
+            // deliver. An engine that publishes in this epoch has executed the epoch's first frame, and
+            // therefore the same history before it.
             if stream.holds(cause) == Some(false) && !planted(Fault::JudgeEventByNumber) {
                 self.void_events += 1;
                 tracing::debug!(%cause, event = %{ event.header().outbound }, "an event is discarded: its command is not in the history");
@@ -60,7 +66,7 @@ impl CommitGate {
         self.released
     }
 
-    /// Events that were dropped since the history does not hold their cause.
+    /// The number of events discarded because their originating command was dropped from the log.
     pub(crate) fn void_events(&self) -> u64 {
         self.void_events
     }

@@ -1,6 +1,6 @@
-//! Ends this process if another one already runs as the same gateway, perhaps on another host. Two such
-//! processes would supersede each other in turns, and each time clients would lose their connections. So a
-//! process listens for the other one before it starts.
+//! Stops this process from starting if another one already runs as the same gateway, possibly on another
+//! host. Two such processes would keep superseding each other, disconnecting clients each time. A new process
+//! therefore listens for the other's heartbeats first.
 
 use anyhow::Context;
 use node::{ConfigurationConflict, ControlGroup, Duty, Shutdown, Started};
@@ -8,24 +8,25 @@ use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use wire::Nanos;
 
-/// A running gateway reports itself once in each interval. Some of the datagrams may be lost.
+/// How many heartbeat intervals to listen for another process. Waiting for several tolerates lost datagrams.
 const SILENT_INTERVALS: u64 = 3;
-/// Time for a gateway that is shutting down. It answers its clients first.
+/// How long to wait for the other process to exit. It may be shutting down and still responding to its
+/// clients.
 const SHUTDOWN_TIMEOUT: Nanos = Nanos(2 * Nanos::SECOND.0);
 
-/// Listens while the gateway is opened, so that this costs the start less time.
+/// Listens for another process of this gateway. The check overlaps with initialisation to shorten startup.
 pub(crate) struct DuplicateProcessCheck {
     control: ControlGroup,
-    /// After this silence there is no other process.
+    /// How long without a heartbeat before concluding that no other process is running.
     silence: Nanos,
     until: Nanos,
-    /// The other process, and when it was first received.
+    /// The other process's address, and when it was first seen.
     other: Option<(SocketAddr, Nanos)>,
-    /// The other process goes on.
+    /// Whether the other process was still running after `SHUTDOWN_TIMEOUT`.
     goes_on: bool,
-    /// This process is to end.
+    /// Signals that this process has been asked to shut down.
     shutdown: Shutdown,
-    /// Ends the listening.
+    /// Signals that the check is finished, which stops its duty cycle.
     done: Shutdown,
 }
 
@@ -40,7 +41,8 @@ impl Duty for DuplicateProcessCheck {
             self.goes_on = now.since(first) >= SHUTDOWN_TIMEOUT;
             self.until = now.saturating_add(self.silence);
         }
-        // Messages that came while the gateway was opened are received first.
+        // Drain the messages that queued up during initialisation before concluding that there is no other
+        // process.
         let is_silent = work == 0 && self.until <= now;
         if self.goes_on || is_silent || self.shutdown.requested() {
             self.done.request();
@@ -74,10 +76,10 @@ impl DuplicateProcessCheck {
         })
     }
 
-    /// Returns once there is no other process. One that is shutting down is waited for.
+    /// Blocks until no other process runs as this gateway, allowing time for one that is shutting down.
     ///
     /// # Errors
-    /// There is another process, and it goes on.
+    /// The other process keeps running.
     pub(crate) fn finish(mut self, started: &Started) -> anyhow::Result<()> {
         let Started { node, clock, .. } = started;
         let done = self.done.clone();

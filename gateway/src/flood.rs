@@ -1,14 +1,17 @@
-//! Which orders of a [flood](frontend::ClientConnections::is_flooded) are taken. One cycle then reads more than the cluster can execute,
-//! before any node could report that. So the gateway goes by its own unanswered requests.
+//! Sheds orders during a [flood](frontend::ClientConnections::is_flooded) of client input.
+//!
+//! In a flood, a single cycle can read more than the cluster can execute, before any node has time to report
+//! overload. The gateway therefore limits its own number of unanswered requests. Only heavy senders are
+//! rejected, so that other clients are still served.
 
-/// A client that has sent less since its last turn is not part of the flood.
+/// A client that has sent fewer bytes than this since its last read is exempt from flood shedding.
 const MIN_BYTES: usize = 1 << 10;
 
 #[derive(Debug)]
 pub(crate) struct FloodWindow {
-    /// Clients that keep within so many requests have none rejected.
+    /// The initial limit on unanswered requests. Nothing is shed as long as clients stay within it.
     ordinary: usize,
-    /// `None` without a flood.
+    /// The current limit on unanswered requests, or `None` when there is no flood.
     present: Option<usize>,
 }
 
@@ -21,11 +24,13 @@ impl FloodWindow {
         self.present = is_flooded.then(|| self.present.unwrap_or(self.ordinary));
     }
 
-    /// Whether the new orders in so many bytes of a client are rejected.
+    /// Whether to reject the new orders in a read of `bytes` bytes from one client, given the gateway's total
+    /// of `unanswered` requests.
     pub(crate) fn rejects(&mut self, bytes: usize, unanswered: usize) -> bool {
         let is_exceeded = self.present.is_some_and(|window| unanswered > window);
         if is_exceeded {
-            // That leaves room for other clients and gateways, and shorter queues stay in the caches.
+            // Halve the limit for the rest of the flood. This leaves capacity for other clients and gateways,
+            // and shorter queues stay in the CPU caches.
             self.present = Some(self.ordinary / 2);
         }
         is_exceeded && bytes >= MIN_BYTES

@@ -1,4 +1,4 @@
-//! Whether the gateway rejects new requests because engines differ.
+//! Decides whether the gateway halts new orders because the engines have diverged.
 
 use cluster::Disputes;
 use node::configuration::Divergence;
@@ -8,7 +8,7 @@ use node::configuration::Divergence;
 #[derive(Clone, Debug)]
 pub(crate) struct TradingHalt {
     policy: Divergence,
-    /// The latest state that supervisors have reported. Their messages may come late, and twice.
+    /// The newest dispute state from the supervisors, whose messages can be delayed or duplicated.
     disputes: Disputes,
 }
 
@@ -17,7 +17,7 @@ impl TradingHalt {
         Self { policy, disputes: Disputes::default() }
     }
 
-    /// A supervisor reports the cluster's disputes.
+    /// Applies a supervisor's announcement of the dispute state, unless it is stale or a duplicate.
     pub(crate) fn handle_disputed(&mut self, disputes: Disputes) {
         if disputes.rank() <= self.disputes.rank() {
             return;
@@ -41,7 +41,7 @@ impl TradingHalt {
         }
     }
 
-    /// Whether new orders are refused.
+    /// Whether new orders must be rejected because of an open dispute.
     pub(crate) fn is_active(&self) -> bool {
         self.policy == Divergence::Halt && self.is_disputed()
     }

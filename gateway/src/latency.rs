@@ -1,8 +1,7 @@
-//! Measures where the time of an order goes: from its arrival until it is stamped, answered, committed and
-//! reported.
+//! Measures each order's latency from its arrival until it is sequenced, executed, committed and reported.
 //!
-//! The times are those of the duty cycle, one reading of the clock each. So what happens within a cycle
-//! counts as done when the next one begins: a little late, never early.
+//! The clock is read once per duty cycle, so work done within a cycle is counted as finished when the next
+//! one starts. Measurements can be slightly too high, but never too low.
 
 use node::Metrics;
 use node::metrics::{ByLabel, Histogram};
@@ -11,15 +10,15 @@ use std::ops::RangeInclusive;
 use wire::frame::FrameHeader;
 use wire::{Nanos, Seq};
 
-/// A stage on an order's way.
+/// A milestone in the processing of an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LatencyStage {
-    /// The sequencer has stamped the order, by its own clock.
+    /// The order was sequenced. This time comes from the sequencer's clock.
     Stamped,
-    /// The first event of the order is there.
+    /// The order's first event reached the gateway.
     Event,
-    /// The gateway knows that a majority of the loggers holds the order. It checks when an event is there, so
-    /// this takes longer than the event only where loggers are slower.
+    /// The gateway learned that a majority of the loggers holds the order. It checks when an event arrives,
+    /// so this stage is later than `Event` only if the loggers are slower than the engine.
     Committed,
     /// The report was sent to the client.
     Reported,
@@ -75,7 +74,7 @@ impl LatencyHistograms {
 struct SequencedOrder {
     seq: Seq,
     arrived: Nanos,
-    /// Whether its first event was counted.
+    /// Whether the latency to the order's first event has been recorded.
     answered: bool,
 }
 
@@ -85,9 +84,9 @@ pub(crate) struct LatencyTracker {
     /// The kinds of commands that are measured.
     timed: RangeInclusive<u8>,
     histograms: LatencyHistograms,
-    /// Arrival time of each order in flight, by command number modulo the length; 0 for other commands.
+    /// A ring of arrival times, indexed by command number. Commands that are not measured have 0.
     arrived: Box<[Nanos]>,
-    /// The last command number that was seen in the stream.
+    /// The highest command number whose sequencing latency has been recorded.
     sequenced: u64,
     orders: VecDeque<SequencedOrder>,
     /// Arrival times of the orders that were reported in this cycle.
@@ -95,7 +94,7 @@ pub(crate) struct LatencyTracker {
 }
 
 impl LatencyTracker {
-    /// At most `in_flight` commands are in flight.
+    /// Creates a tracker with capacity for `in_flight` uncommitted commands.
     pub(crate) fn new(in_flight: u64, timed: RangeInclusive<u8>, histograms: LatencyHistograms) -> Self {
         let slots = usize::try_from(in_flight).expect("a ring in memory").next_power_of_two();
         Self {
@@ -124,27 +123,27 @@ impl LatencyTracker {
         }
     }
 
-    /// Begins a cycle: the reports of the last one are sent.
+    /// Records the latency of the reports from the previous cycle, which have been sent by now.
     pub(crate) fn begin_cycle(&mut self, now: Nanos) {
         while let Some(arrived) = self.reported.pop() {
             self.record(LatencyStage::Reported, arrived, now);
         }
     }
 
-    /// A command was sent under this number.
+    /// Stores the arrival time of the command that was sent as `number`, if its kind is measured.
     pub(crate) fn handle_sent(&mut self, number: u64, header: &FrameHeader) {
         let is_order = self.timed.contains(&header.kind);
         let slot = self.slot(number);
         self.arrived[slot] = if is_order { header.timestamp } else { Nanos(0) };
     }
 
-    /// A command of this incarnation is in the stream.
+    /// Records that one of this incarnation's commands has appeared in the sequenced log.
     pub(crate) fn handle_sequenced(&mut self, number: u64, header: &FrameHeader) {
         let arrived = self.arrived[self.slot(number)];
         if arrived == Nanos(0) {
             return;
         }
-        // After a change of sequencers some commands are stamped again.
+        // A command can be sequenced again after a failover. Count only the first time.
         if number > self.sequenced {
             self.sequenced = number;
             self.record(LatencyStage::Stamped, arrived, header.timestamp);
@@ -152,12 +151,13 @@ impl LatencyTracker {
         self.orders.push_back(SequencedOrder { seq: header.sequence, arrived, answered: false });
     }
 
-    /// A command of this incarnation is committed.
+    /// Records the commit latency of one of this incarnation's commands.
     pub(crate) fn handle_committed(&mut self, now: Nanos, number: u64) {
         self.record(LatencyStage::Committed, self.arrived[self.slot(number)], now);
     }
 
-    /// An event of this cause is there. `is_released` says whether its client is told now or later.
+    /// Records the arrival of an event for the command at `cause`. `is_released` is false while the event
+    /// still waits for the commit.
     pub(crate) fn handle_event(&mut self, now: Nanos, cause: Seq, is_released: bool) {
         while let Some(order) = self.orders.front_mut().filter(|order| order.seq <= cause) {
             if order.seq == cause {
@@ -174,12 +174,13 @@ impl LatencyTracker {
         }
     }
 
-    /// Another sequencer leads: commands may be stamped again, at other positions.
+    /// Discards the tracked positions after a failover, because commands may be sequenced again at different
+    /// ones.
     pub(crate) fn handle_new_epoch(&mut self) {
         self.orders.clear();
     }
 
-    /// Another incarnation begins: commands are numbered from 1 again.
+    /// Resets the tracker for a new incarnation, whose command numbers restart at 1.
     pub(crate) fn handle_restart(&mut self) {
         self.arrived.fill(Nanos(0));
         self.sequenced = 0;
@@ -194,8 +195,8 @@ mod tests {
     use wire::frame::{self, Origin};
     use wire::{CommandKind, Incarnation, MAX_FRAME_LEN, NodeId, SourceSeq};
 
-    /// The header of a command that arrived at `received` and was stamped at `place`, `later` nanoseconds
-    /// after.
+    /// Builds the header of a command that arrived at `received`, and got sequence number `place` after
+    /// another `later` nanoseconds.
     fn header(order: bool, received: u64, later: u64, place: u64) -> FrameHeader {
         let mut bytes = [0; MAX_FRAME_LEN];
         let origin = Origin {

@@ -1,31 +1,35 @@
-//! Between clients and the cluster. The application's [`Frontend`] speaks the clients' protocol; with the default feature `exchange`,
-//! the exchange's is re-exported here.
+//! The gateway connects clients to the cluster: it forwards their requests to the leading sequencer and
+//! delivers the engines' events once they are committed.
+//!
+//! The application's [`Frontend`] implements the client protocol. With the default feature `exchange`, the
+//! exchange's frontend is re-exported here.
 //!
 //! | file | job |
 //! |---|---|
-//! | `service`, `duplicate_process` | the gateway as its process runs it |
+//! | `service`, `duplicate_process` | the process: sockets, startup and shutdown |
 //! | `node` | drives the frontend and the link |
-//! | `link`, `commit` | the way to the sequencer and back, and the commit rule |
-//! | `backpressure`, `quorum`, `halt`, `stall`, `latency` | whether the cluster keeps up |
+//! | `link`, `commit` | sends commands, receives events, and holds them until they commit |
+//! | `backpressure`, `quorum`, `halt`, `stall`, `latency` | monitors whether the cluster keeps up |
 //!
-//! The rest does no I/O but through ports. A driver, `service` or the simulator, hands in the
-//! [`ClientEvent`]s of the clients' connections ([`GatewayNode::handle_client`]), then calls
-//! [`GatewayNode::do_work`], once a cycle. Both hand back [`ClientOutput`]s at once. The next cycle is due at
+//! Only `service` and `duplicate_process` do I/O directly; everything else goes through ports. In each cycle
+//! the driver (`service` or the simulator) passes [`ClientEvent`]s to [`GatewayNode::handle_client`] and then
+//! calls [`GatewayNode::do_work`]. Both emit [`ClientOutput`]s synchronously. The next cycle is due at
 //! [`GatewayNode::next_deadline`].
 //!
 //! # Invariants
 //!
 //! - A client receives an event only after the command that caused it is committed (`commit`).
-//! - Overload is refused before a command has a number. A command that has one is sent until it is committed
+//! - Load is shed only before a command is numbered. A numbered command is retransmitted until it commits
 //!   ([`Admission`]).
 //!
 //! # Decisions
 //!
-//! - A gateway takes each event from whichever engine is first, which is the one in its own process if that publishes. The second copy
-//!   is dropped by its header. Journals and id indexes keep what they take, so they prefer the hot engine
-//!   (`logger/src/event_sources.rs`, `exchange/frontend/src/exchange/confirmation.rs`).
-//! - Engines report up to where they have executed. What lies between that and the committed position is the backlog that gateways
-//!   reject orders by, even if the engine is frozen.
+//! - A gateway takes each event from whichever engine delivers it first. That is the engine in its own
+//!   process, if that one publishes. The duplicate is dropped on its header alone. Journals and id indexes
+//!   store events permanently, so they prefer the hot engine (`logger/src/event_sources.rs`,
+//!   `exchange/frontend/src/exchange/confirmation.rs`).
+//! - Gateways shed orders based on the distance from an engine's last executed position to the commit index.
+//!   This measures the backlog even if the engine is frozen.
 
 #![forbid(unsafe_code)]
 
@@ -51,7 +55,8 @@ pub use crate::settings::{GatewaySettings, SequencerAddresses};
 pub use exchange_frontend::*;
 pub use frontend::*;
 
-/// [`open`] with the exchange's frontend. It is compiled here, so that it is optimized also for programs that are not.
+/// Calls [`open`] with the exchange's frontend. Instantiating the generic code in this crate keeps it
+/// optimized even when the calling program is not.
 #[cfg(feature = "exchange")]
 pub fn open_exchange(started: &::node::Started) -> anyhow::Result<Box<dyn ::node::Service>> {
     open(started, ExchangeFrontend::open)

@@ -1,4 +1,15 @@
-//! Connects the gateway's core with the cluster: leader, commits, events and the gateway's commands.
+//! The gateway's connection to the cluster. Client sessions live elsewhere.
+//!
+//! Outbound, each command is numbered, sent to the leading sequencer and kept for retransmission until it
+//! commits. After a failover, the new leader requests any it lacks.
+//!
+//! Inbound, the link tracks the commit index from the sequenced log and the loggers' acknowledgements. The
+//! hot engine executes speculatively, so an event can arrive before its command commits. [`CommitGate`] holds
+//! the event until then, and discards it if a new leader dropped the command. A failover therefore cannot
+//! undo a result a client has seen.
+//!
+//! A lagging gateway catches up from the loggers. If they no longer have the entries, it loads a snapshot,
+//! logs its clients out and continues as a new incarnation.
 
 mod waking;
 
@@ -26,12 +37,12 @@ use wire::{
     Ack, Epoch, Event, Frame, FrameError, Incarnation, Nanos, NodeId, Outbound, Position, Rules, Seq, Term,
 };
 
-/// The interval in which fetched reports are polled.
+/// How often to poll for results while a client's missed reports are being fetched.
 const REPORT_POLL_INTERVAL: Nanos = Nanos::from_micros(500);
-/// The highest number of batches of acknowledgements in one cycle.
+/// The maximum number of acknowledgement batches read per cycle.
 const MAX_ACK_BATCHES_PER_CYCLE: usize = 4;
 
-/// The context of an error in fetched history.
+/// The error context for invalid data fetched during catch-up.
 const INVALID_HISTORY: &str = "the loggers' logs hold invalid frames";
 
 /// The gateway's sockets and streams, except those of its clients.
@@ -45,11 +56,11 @@ pub struct GatewayPorts<T: Transport> {
     pub sequenced: T::Subscription,
     /// The events stream.
     pub events: T::Subscription,
-    /// Decides from where committed frames are taken.
+    /// Chooses the source of committed frames: the live stream, the loggers' logs or a snapshot.
     pub catch_up: CatchUp,
     /// Fetches missed reports of clients from the loggers.
     pub missed_reports: Box<dyn ReportSource>,
-    /// The gateway's commands.
+    /// Sends the gateway's commands to the leader and retains them for retransmission.
     pub commands: T::Publication,
     /// Publishes the gateway's status.
     pub status_publisher: StatusPublisher<T::Socket>,
@@ -58,12 +69,13 @@ pub struct GatewayPorts<T: Transport> {
 /// Called with each committed command of this gateway.
 pub(crate) type Tell<'t> = &'t mut dyn FnMut(CommandId);
 
-/// The result of a restored snapshot.
+/// A snapshot that the link has loaded, and that the frontend must load too.
 pub(crate) struct Restored {
     /// The snapshot.
     pub(crate) snapshot: Box<SnapshotMetadata>,
-    /// Whether the gateway was away for so long that no log has its next frame. It then begins again like a
-    /// new process, since the reports that were sent to its clients' sessions since are unknown.
+    /// Whether a running gateway fell so far behind that no logger has its next frame. It must then restart
+    /// like a new process, because it cannot know which reports its clients' sessions were sent in the
+    /// meantime.
     pub(crate) is_restart: bool,
 }
 
@@ -80,37 +92,40 @@ struct SentHeartbeat {
 pub(crate) struct GatewayLink<T: Transport> {
     settings: GatewaySettings,
     ports: GatewayPorts<T>,
-    /// The received frames, with the gateway's own commands among them.
+    /// Tracks received frames until they commit. This gateway's own commands carry their `CommandId`.
     following: CommittedStream<Option<CommandId>>,
     commit_gate: CommitGate,
     /// The last heartbeat of the followed leader.
     leader: Option<LeaderHeartbeat>,
-    /// The engine that is asked for missing events.
+    /// The hot engine, to which event retransmission requests are sent.
     hot: Option<HotEngine>,
     /// The epoch whose events are subscribed to.
     event_epoch: Epoch,
     /// The incarnation of this process; `None` until the supervisors have issued one.
     incarnation: Option<Incarnation>,
     last_heartbeat: Option<SentHeartbeat>,
-    /// The latest epoch whose sequencer is not configured.
+    /// The latest epoch led by a sequencer that is missing from the configuration. Used to log that error
+    /// once per epoch.
     unconfigured_epoch: Epoch,
     halt: TradingHalt,
     /// Whether an operator has drained this gateway.
     drained: bool,
-    /// The highest known number of node moves. Messages with a lower one are old.
+    /// The highest version of the drained-node list seen so far. `Drained` messages with a lower one are
+    /// stale.
     known_moves: u64,
-    /// The number of pending requests for reports, and when they are polled next.
+    /// The number of outstanding fetches of missed reports. They are next polled at `report_poll_at`.
     pending_reports: usize,
     report_poll_at: Nanos,
     backpressure: Backpressure,
     quorum: LoggerQuorum,
     /// Whether a majority of the loggers was silent at the last check.
     lacks_quorum: bool,
-    /// Committed commands of this incarnation without an answer: frame number and command number.
+    /// This incarnation's committed commands whose events have not been delivered yet, as (log sequence
+    /// number, command number).
     unanswered: VecDeque<(Seq, u64)>,
-    /// The last answered command.
+    /// The number of this incarnation's last command that the delivered events have reached.
     answered: u64,
-    /// Whether an event waits for the commit of its cause.
+    /// Whether the next event is blocked until its originating command commits.
     is_event_waiting: bool,
     latency: LatencyTracker,
 }
@@ -130,7 +145,7 @@ impl<T: Transport> GatewayLink<T> {
             drained: false,
             known_moves: 0,
             backpressure: Backpressure::new(settings.backpressure),
-            // Longer than a leader may be silent: a logger can be held up by its disk.
+            // Allow loggers a longer silence than the leader, because a logger can block on its disk.
             quorum: LoggerQuorum::new(Nanos(4 * settings.backpressure.leader_timeout.0)),
             lacks_quorum: false,
             unanswered: VecDeque::new(),
@@ -154,12 +169,13 @@ impl<T: Transport> GatewayLink<T> {
         self.latency.set_histograms(histograms);
     }
 
-    /// Marks the beginning of a cycle: the messages of the last one were sent.
+    /// Tells the latency tracker that a new cycle has begun, so the previous cycle's reports have been sent.
     pub(crate) fn begin_cycle(&mut self, now: Nanos) {
         self.latency.begin_cycle(now);
     }
 
-    /// Receives control messages, and shows each. Returns the incarnation of this process when it is issued.
+    /// Handles control messages, and also passes each one to `show`. Returns the work count, and this
+    /// process's incarnation if it has just been issued.
     pub(crate) fn receive_control(
         &mut self,
         now: Nanos,
@@ -202,8 +218,9 @@ impl<T: Transport> GatewayLink<T> {
         Ok((work, begun))
     }
 
-    /// Requests missing events from the hot engine and the journals only. Any other engine may be wrong, and answers even when it has
-    /// stopped publishing for that reason.
+    /// Tracks the hot engine, and directs event retransmission requests only to it and the loggers' journals.
+    /// Another engine may have diverged, and would still answer requests after it has stopped publishing for
+    /// that reason.
     fn handle_hot(&mut self, hot: HotEngine) {
         self.backpressure.handle_hot(hot);
         if self.hot.is_none_or(|known| hot.rank() > known.rank())
@@ -215,7 +232,8 @@ impl<T: Transport> GatewayLink<T> {
         }
     }
 
-    /// Handles a leader's heartbeat. In a later epoch, uncommitted frames are void.
+    /// Handles a leader's heartbeat. On a new epoch, drops the uncommitted frames that the new history may
+    /// lack, and redirects commands to the new leader.
     fn handle_leading(&mut self, now: Nanos, from: NodeId, leading: &LeaderHeartbeat) {
         self.schedule_reads();
         let &LeaderHeartbeat { epoch, parent, committed, .. } = leading;
@@ -236,7 +254,8 @@ impl<T: Transport> GatewayLink<T> {
         self.following.handle_leader_commit(epoch, committed);
         if let Some(first) = news {
             self.latency.handle_new_epoch();
-            // If the supervisors began with an empty control log, terms begin at 1 again.
+            // Accept the next hot engine announcement whatever its term. Terms restart at 1 if the
+            // supervisors began with an empty control log.
             self.hot = None;
             tracing::info!(%epoch, sequencer = %from, from = %first, void, "following a sequencer");
             let GatewayPorts { sequenced, commands, .. } = &mut self.ports;
@@ -245,8 +264,8 @@ impl<T: Transport> GatewayLink<T> {
             );
             commands.set_destination(leader.commands);
             if self.incarnation.is_some() {
-                // The publication announces its last number at once, so that the sequencer requests missing
-                // commands.
+                // Unmuting announces the last command number immediately, which prompts the new leader to
+                // request any commands that it lacks.
                 commands.set_muted(false);
             }
             let progress = self.progress(leading);
@@ -258,8 +277,8 @@ impl<T: Transport> GatewayLink<T> {
         Progress::behind(self.following.last(), leading.committed, self.ports.sequenced.missing_since())
     }
 
-    /// Takes committed frames from the stream, the loggers' logs or a snapshot, as [`CatchUp`] decides.
-    /// `tell` is called with each fetched command of this gateway.
+    /// Catches up from the live stream, the loggers' logs or a snapshot, as [`CatchUp`] decides. Calls `tell`
+    /// for each of this gateway's commands that commits.
     pub(crate) fn catch_up(
         &mut self,
         now: Nanos,
@@ -284,7 +303,8 @@ impl<T: Transport> GatewayLink<T> {
                     let restored = self.restore(snapshot, &leading).context(INVALID_HISTORY)?;
                     return Ok((work + 1, Some(restored)));
                 }
-                // The next frames are taken after the commit of these.
+                // The buffer of uncommitted frames is full. Resume once some of them have been released as
+                // committed.
                 Action::Apply(_) if following.uncommitted() >= settings.remembered => break,
                 Action::Apply(bytes) => {
                     let frame = Frame::read(bytes).context(INVALID_HISTORY)?;
@@ -307,7 +327,8 @@ impl<T: Transport> GatewayLink<T> {
         Ok((work, None))
     }
 
-    /// Restores a snapshot.
+    /// Skips ahead to a snapshot's position. A gateway that had already received frames also restarts as a
+    /// new incarnation.
     fn restore(
         &mut self,
         snapshot: Box<SnapshotMetadata>,
@@ -328,8 +349,8 @@ impl<T: Transport> GatewayLink<T> {
         Ok(Restored { snapshot, is_restart })
     }
 
-    /// Begins again like a new process. It gets a new incarnation, and the cluster closes the sessions of
-    /// the former one.
+    /// Resets the link as if the process had restarted. The changed token makes the supervisors issue a new
+    /// incarnation, and the cluster then closes the old incarnation's client sessions.
     fn restart(&mut self) {
         self.settings.token = self.settings.token.wrapping_add(1);
         (self.incarnation, self.last_heartbeat, self.answered) = (None, None, 0);
@@ -338,7 +359,7 @@ impl<T: Transport> GatewayLink<T> {
         self.ports.commands.set_muted(true);
     }
 
-    /// Begins to publish the commands of an incarnation.
+    /// Starts the command stream for a newly issued incarnation, numbered from 1.
     pub(crate) fn begin_commands(&mut self, incarnation: Incarnation) {
         let lane = GatewayInstance { gateway: self.settings.node, incarnation };
         self.ports.commands.begin_session(self.settings.names.of_gateway(lane), 1);
@@ -377,8 +398,9 @@ impl<T: Transport> GatewayLink<T> {
                 if trouble.is_some() {
                     return 0;
                 }
-                // The sequencer limits uncommitted frames. More than that are older frames before the epoch's
-                // first one, which its leader reports as committed.
+                // Capping the buffer cannot deadlock, because the sequencer limits uncommitted frames. Any
+                // excess consists of older frames from before the epoch's start, which the leader's heartbeat
+                // reports as committed.
                 let (room, mut taken) = (settings.remembered.saturating_sub(following.uncommitted()), 0);
                 let readable = batch
                     .sequenced()
@@ -477,13 +499,14 @@ impl<T: Transport> GatewayLink<T> {
             return Err(error).context("the events stream holds an unreadable event");
         }
         if void {
-            // The subscription holds the void event, and would not accept the right one of that number.
+            // Resubscribe to flush the discarded event. While it is buffered, its replacement with the same
+            // number would be dropped as a duplicate.
             self.begin_events();
         }
         Ok(work)
     }
 
-    /// Requests missed reports of a client.
+    /// Starts fetching the reports that a client has missed from the loggers.
     pub(crate) fn request_reports(&mut self, reports: ReportRange, upto: Outbound) {
         self.pending_reports += 1;
         self.ports.missed_reports.request(reports, upto);
@@ -508,13 +531,14 @@ impl<T: Transport> GatewayLink<T> {
         Ok(found)
     }
 
-    /// Subscribes to the events of a new epoch, behind the last delivered one.
+    /// After an epoch change, subscribes to the new epoch's events, starting after the last one delivered.
     fn follow_events(&mut self) {
         let stale = self.event_epoch < self.following.epoch();
-        // The planted fault: a waiting event of the old history is delivered when the new one reaches its
-        // number.
+        // This test-only fault keeps the old subscription, so that a waiting event from the abandoned history
+        // is delivered once the new history reaches its sequence number.
         let by_number = planted(Fault::JudgeEventByNumber) && !self.following.commit_tracker().is_open();
-        // An empty gateway learns its first event only from the snapshot.
+        // A gateway without history must wait for its snapshot, which tells it the first event number to
+        // subscribe to.
         let is_empty = self.ports.catch_up.is_fetching() && self.following.last() == Position::GENESIS;
         if stale && !by_number && !is_empty {
             self.event_epoch = self.following.epoch();
@@ -535,7 +559,8 @@ impl<T: Transport> GatewayLink<T> {
         }
     }
 
-    /// Releases committed commands, which are not requested again.
+    /// Frees the commands up to `committed` from the retransmission buffer. No leader will request them
+    /// again.
     pub(crate) fn release_commands(&mut self, committed: u64) {
         self.ports.commands.release_below(committed + 1);
     }
@@ -570,7 +595,7 @@ impl<T: Transport> GatewayLink<T> {
         1
     }
 
-    /// Publishes the status at an interval. `detail` is only called then.
+    /// Publishes the gateway's status if it is due. `detail` is evaluated only in that case.
     pub(crate) fn publish_status(&mut self, now: Nanos, detail: impl FnOnce(&Self) -> Detail) -> usize {
         if !self.ports.status_publisher.is_due(now) {
             return 0;
@@ -599,7 +624,7 @@ impl<T: Transport> GatewayLink<T> {
         &self.following
     }
 
-    /// Why the cluster accepts no new orders; `None` if it does.
+    /// The reason to shed new orders, or `None` if the cluster can accept them.
     pub(crate) fn overload(&mut self, now: Nanos) -> Option<Overload> {
         let committed = self.following.committed().seq;
         self.lacks_quorum = self.quorum.is_lost(now, self.following.commit_tracker().electorate(), committed);
@@ -611,12 +636,12 @@ impl<T: Transport> GatewayLink<T> {
         self.lacks_quorum
     }
 
-    /// The last answered command of this incarnation.
+    /// The number of this incarnation's last command that the delivered events have reached.
     pub(crate) fn answered(&self) -> u64 {
         self.answered
     }
 
-    /// Whether new orders are refused because engines differ.
+    /// Whether new orders are rejected because the engines have diverged.
     pub(crate) fn is_halted(&self) -> bool {
         self.halt.is_active()
     }
@@ -631,20 +656,22 @@ impl<T: Transport> GatewayLink<T> {
     }
 }
 
-/// The gateway's own commands among the next frames that are committed together, each with the number of its frame.
+/// Takes the next run of committed frames, and yields this gateway's commands in it with their log sequence
+/// numbers.
 fn poll_committed(
     following: &mut CommittedStream<Option<CommandId>>,
 ) -> Option<impl Iterator<Item = (Seq, CommandId)> + use<>> {
     let before = following.committed().seq;
     let (last, own) = following.poll_committed()?;
-    // They have consecutive numbers, and the item is that of the last one.
+    // Only the last frame of a run carries a `CommandId`. The commands are consecutive, so count backwards to
+    // recover the others.
     Some(own.into_iter().flat_map(move |own| {
         let earlier = move |back| (Seq(last.seq.0 - back), CommandId { number: own.number - back, ..own });
         (0..last.seq.0 - before.0).rev().map(earlier)
     }))
 }
 
-/// The number of a frame's command, if it belongs to this gateway.
+/// The id of the frame's command, if `gateway` sent it.
 fn numbered(frame: &Frame<'_>, gateway: NodeId) -> Option<CommandId> {
     let header = frame.header();
     let own = { header.source } == gateway;

@@ -1,4 +1,10 @@
-//! The gateway: its clients' sessions and its link to the cluster, driven together.
+//! The gateway's duty cycle, which joins the frontend (client sessions) to the link (the cluster connection).
+//!
+//! Each cycle first sends the commands that clients have just submitted. It then advances the commit index
+//! before it reads events, so that an event can be delivered in the cycle in which its command commits. The
+//! frontend sees only committed events, and so never has to undo one.
+//!
+//! The node opens no sockets and reads no clock, so the simulator runs the same code as the real service.
 
 use crate::flood::FloodWindow;
 use crate::latency::LatencyHistograms;
@@ -19,25 +25,25 @@ use wire::{Epoch, Nanos, Position};
 pub enum ClientOutput<'a> {
     /// Send these bytes.
     Transmit(ConnectionId, &'a [u8]),
-    /// Send what still waits, then close the connection. No more events of it are expected.
+    /// Flush any pending output, then close the connection. The gateway expects no further events from it.
     Close(ConnectionId),
 }
 
-/// Takes the outputs of a call.
+/// A callback that receives the output for client connections.
 type Out<'o> = &'o mut dyn FnMut(ClientOutput<'_>);
 
-/// A gateway without sockets.
+/// The gateway's logic, generic over the cluster transport. The caller owns the client sockets.
 pub struct GatewayNode<T: Transport, F> {
     frontend: F,
     link: GatewayLink<T>,
-    /// Number of the clients' connections.
+    /// The number of open client connections.
     connections: u32,
     flood: FloodWindow,
     shed_reporter: ShedReporter,
-    /// Watch the commits of its commands, and the answers to its clients' requests.
+    /// Detects when commands stop committing. `answers` likewise detects when responses stop arriving.
     commits: StallWatch,
     answers: StallWatch,
-    /// When the link needs work though nothing has come.
+    /// The link's next timer deadline.
     due: Nanos,
 }
 
@@ -45,7 +51,7 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
     /// A gateway that knows nothing of the cluster yet.
     #[must_use]
     pub fn new(frontend: F, settings: GatewaySettings, ports: GatewayPorts<T>) -> Self {
-        // Supervisors replace a stalled sequencer in half this time.
+        // Allow twice the time that the supervisors take to replace a stalled sequencer.
         let stall = StallWatch::new(Nanos(4 * settings.backpressure.leader_timeout.0));
         Self {
             flood: FloodWindow::new(settings.backpressure.uncommitted),
@@ -67,16 +73,16 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         self
     }
 
-    /// Does one cycle: takes what came from the cluster, sends reports and commands. The events of clients
-    /// are handed in before it. Returns how much was done, 0 when nothing is left to do.
+    /// Runs one duty cycle: processes input from the cluster, and sends reports and commands. Pass in client
+    /// events first. Returns the amount of work done, or 0 if idle.
     ///
     /// # Errors
-    /// A stream cannot be read or followed, or another process has superseded this one. The process has to
-    /// end.
+    /// A stream cannot be read or followed, or another process has superseded this one. The process must
+    /// exit.
     pub fn do_work(&mut self, now: Nanos, out: Out<'_>) -> anyhow::Result<usize> {
         let Self { frontend, link, .. } = self;
-        // The clients' commands go out first: the sequencer may share this thread's core, and has to wait for
-        // it.
+        // Send the clients' commands before anything else. The sequencer may share this thread's core, in
+        // which case it has to wait for this thread.
         link.begin_cycle(now);
         link.set_events_awaited(self.connections > 0 || frontend.status().unanswered > 0);
         let sent = link.send_commands(now)?;
@@ -128,7 +134,7 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         Ok(work)
     }
 
-    /// Takes an event of a client's connection.
+    /// Handles an event on a client connection, such as received bytes.
     pub fn handle_client(
         &mut self,
         now: Nanos,
@@ -139,7 +145,8 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         let Self { frontend, link, .. } = self;
         if let ClientEvent::Received(bytes) = event {
             let is_full = self.flood.rejects(bytes.len(), frontend.status().unanswered);
-            // Much time may have passed since the last cycle, in which the cluster fell silent.
+            // Re-evaluate overload now. The last cycle may have been long ago, and the cluster may have gone
+            // silent since.
             let overload = link.overload(now).or(is_full.then_some(Overload::Gateway));
             frontend.commands_mut().admission.set_exchange_overload(overload);
         }
@@ -151,14 +158,14 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         self.frontend.may_read(now, connection)
     }
 
-    /// Accepts no more clients, and logs each out once its requests are answered.
-    /// [`GatewayNode::handle_shutdown`] follows.
+    /// Stops accepting clients, and logs each one out once its requests are answered. Call
+    /// [`GatewayNode::handle_shutdown`] afterwards.
     pub fn begin_shutdown(&mut self, now: Nanos) {
         self.frontend.begin_shutdown(now);
     }
 
-    /// Ends the sessions and tells the cluster. Logouts that get lost are not sent again: the next
-    /// incarnation of this gateway ends the sessions of this one.
+    /// Closes all client sessions and notifies the cluster. Lost logout commands are not retransmitted,
+    /// because the gateway's next incarnation closes this one's sessions anyway.
     ///
     /// # Errors
     /// As for [`GatewayNode::do_work`].
@@ -179,7 +186,7 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         self.connections = connections;
     }
 
-    /// The clients' sessions.
+    /// The frontend, which holds the client sessions.
     #[must_use]
     pub fn frontend(&self) -> &F {
         &self.frontend
@@ -189,7 +196,7 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         &mut self.frontend
     }
 
-    /// Why clients cannot be served, if that is so.
+    /// A message for operators that explains why the gateway cannot serve clients, or `None` if it can.
     #[must_use]
     pub fn cut_off(&self) -> Option<&'static str> {
         if planted(Fault::HideUnserved) {
@@ -233,13 +240,13 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         self.link.committed()
     }
 
-    /// Events that were dropped since the history does not hold their cause.
+    /// The number of events discarded because their originating command was dropped from the log.
     #[must_use]
     pub fn void_events(&self) -> u64 {
         self.link.commit_gate().void_events()
     }
 
-    /// The next time at which there is work though no descriptor is readable.
+    /// When the next cycle must run even if no descriptor becomes readable.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
         self.frontend.next_deadline().into_iter().chain([self.due]).min()
@@ -251,7 +258,7 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
     }
 }
 
-/// Carries out what the sessions want done: commands go through the link, the rest to the clients'
+/// Routes one output of the frontend: commands and report fetches go to the link, and the rest to the client
 /// connections.
 fn carry_out<T: Transport>(output: SessionOutput<'_>, link: &mut GatewayLink<T>, out: Out<'_>) {
     match output {

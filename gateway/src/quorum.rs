@@ -1,22 +1,24 @@
-//! Notices that a majority of the loggers is gone, also while no order waits for them. No I/O: heartbeats and time come in.
+//! Detects the loss of the logger quorum from heartbeats, even while no order is waiting to commit. This
+//! module does no I/O.
 
 use cluster::Electorate;
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId, Seq};
 
-/// When each logger was last heard.
+/// Tracks each logger's last heartbeat to tell whether a majority is still alive.
 #[derive(Clone, Debug)]
 pub(crate) struct LoggerQuorum {
     timeout: Nanos,
     heard_at: BTreeMap<NodeId, Nanos>,
     committed: Seq,
-    /// Silence counts from here: the last commit, or the end of a time in which the gateway itself stood still.
+    /// When the timeout last restarted: at the last commit, or when the gateway resumed after a stall of its
+    /// own.
     counts_from: Nanos,
     checked_at: Nanos,
 }
 
 impl LoggerQuorum {
-    /// A logger that is silent for `timeout` is gone.
+    /// Creates a tracker that considers a logger down after `timeout` without a heartbeat.
     pub(crate) fn new(timeout: Nanos) -> Self {
         Self {
             timeout,

@@ -1,5 +1,5 @@
-//! The gateway as a service of its process: one thread for clients and cluster, and one that fetches
-//! missed events.
+//! Runs the gateway in a real process. One thread serves both the clients and the cluster, and another
+//! fetches the events that clients have missed.
 
 use crate::duplicate_process::DuplicateProcessCheck;
 use crate::{ClientOutput, Frontend, GatewayNode, GatewayPorts, GatewaySettings};
@@ -12,18 +12,19 @@ use secrets::TlsIdentity;
 use std::os::fd::RawFd;
 use wire::Nanos;
 
-/// The most files and sockets that a gateway opens beside its clients' connections.
+/// The maximum number of file descriptors that a gateway needs besides its client connections.
 const MAX_OWN_FILES: usize = 64;
-/// For measurements only: reports do not wait for the commit.
+/// The environment variable that makes the gateway send reports without waiting for the commit. For
+/// benchmarks only.
 const UNSAFE_NO_COMMIT_GATE: &str = "LOCKSTEP_UNSAFE_NO_COMMIT_GATE";
 
 /// Opens a frontend. The flag is whether events wait for their commit.
 type OpenFrontend<F> = fn(&Started, bool) -> anyhow::Result<F>;
 
-/// Opens a gateway, once no other process runs as the same one.
+/// Opens a gateway, after checking that no other process runs as the same node.
 ///
 /// # Errors
-/// Another process goes on, or one of its addresses, files or threads cannot be opened.
+/// Another process keeps running as this gateway, or a socket, file or thread cannot be created.
 pub fn open<F: Frontend>(started: &Started, frontend: OpenFrontend<F>) -> anyhow::Result<Box<dyn Service>> {
     let duplicate_check = DuplicateProcessCheck::begin(started)?;
     let service = GatewayService::open(started, frontend)?;
@@ -35,13 +36,13 @@ struct GatewayService<F> {
     node: GatewayNode<Multicast, F>,
     clients: ClientConnections,
     clock: Clock,
-    /// A gateway that was asked to stop answers its clients' requests until then.
+    /// During shutdown, the deadline for answering outstanding client requests.
     answer_until: Option<Nanos>,
-    /// What `/readyz` was last told about the connection to the exchange.
+    /// The cluster connectivity problem last reported to `/readyz`, if any.
     cut_off: Option<&'static str>,
 }
 
-/// Time for the answers to clients' requests during a shutdown.
+/// How long a shutdown waits for outstanding client requests to be answered.
 const ANSWER_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
 impl<F: Frontend> GatewayService<F> {
@@ -111,7 +112,7 @@ fn ports<F: Frontend>(started: &Started) -> anyhow::Result<GatewayPorts<Multicas
     })
 }
 
-/// Carries out what the gateway wants done with a connection.
+/// Applies one output of the gateway to the client sockets.
 fn carry_out(output: ClientOutput<'_>, clients: &mut ClientConnections) {
     match output {
         ClientOutput::Transmit(connection, bytes) => clients.transmit(connection, bytes),
@@ -172,7 +173,7 @@ impl<F: Frontend> Service for GatewayService<F> {
     fn close(self: Box<Self>) -> anyhow::Result<()> {
         let Self { mut node, mut clients, clock, .. } = *self;
         node.handle_shutdown(clock.now(), &mut |output| carry_out(output, &mut clients))?;
-        // The clients' connections close first.
+        // Close the client connections before the frontend.
         drop(clients);
         node.frontend_mut().close();
         tracing::info!(position = %node.position(), committed = %node.committed(), "stopped");

@@ -1,4 +1,4 @@
-//! What a gateway takes from the cluster's configuration.
+//! The gateway's settings, derived from the cluster's configuration.
 
 use crate::BackpressureLimits;
 use cluster::Role;
@@ -11,49 +11,50 @@ use wire::{Nanos, NodeId};
 /// The addresses of a sequencer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SequencerAddresses {
-    /// For commands.
+    /// Where the sequencer receives commands.
     pub commands: SocketAddrV4,
-    /// For repair requests.
+    /// Where the sequencer receives retransmission requests.
     pub repair: SocketAddr,
 }
 
 /// The settings of a gateway's link to the exchange.
 #[derive(Clone, Debug)]
 pub struct GatewaySettings {
-    /// The number of the node.
+    /// This node's id.
     pub node: NodeId,
     /// Distinguishes this process from earlier ones of the same node.
     pub token: u64,
     /// The id of the cluster: see [`wire::cluster_id`].
     pub cluster: u64,
-    /// The names of the streams' sessions.
+    /// The MoldUDP64 session names of the cluster's streams.
     pub names: SessionNames,
     /// The sequencers that may lead.
     pub sequencers: BTreeMap<NodeId, SequencerAddresses>,
-    /// Where loggers answer repair requests.
+    /// The loggers' addresses for frame retransmission requests.
     pub loggers: Vec<SocketAddr>,
-    /// Where the engines take requests for events.
+    /// Each engine's address for event retransmission requests.
     pub engines: BTreeMap<NodeId, SocketAddr>,
-    /// Where the loggers with a journal of events do.
+    /// The retransmission addresses of the loggers that keep an event journal.
     pub event_loggers: Vec<SocketAddr>,
-    /// Positions that are remembered to check events by. This is also the limit for uncommitted frames.
+    /// How many recent log positions are kept to validate events against. This also caps the buffer of
+    /// uncommitted frames.
     pub remembered: usize,
-    /// Time between two reports that this gateway is alive.
+    /// The interval between this gateway's heartbeats.
     pub present: Nanos,
-    /// Whether events wait for the commit of their cause. Without, an acknowledged order can be lost: for
-    /// measurements only.
+    /// Whether events wait for their originating command to commit. Disabling this can lose acknowledged
+    /// orders, so it is only for benchmarks.
     pub commit_gate: bool,
     /// What to do while two engines differ.
     pub divergence: Divergence,
-    /// When new orders are refused since the exchange is overloaded.
+    /// The overload thresholds at which new orders are shed.
     pub backpressure: BackpressureLimits,
 }
 
-/// How long new orders are refused for a successor that lags.
+/// The longest time for which orders are shed to let a lagging successor engine catch up.
 const SUCCESSOR_PATIENCE: Nanos = Nanos::SECOND;
 
 impl GatewaySettings {
-    /// The settings of a node of this cluster.
+    /// Derives the settings for `node` from the cluster's configuration.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64) -> Self {
         let sequencer = |entry: &NodeEntry| {
@@ -83,8 +84,8 @@ impl GatewaySettings {
                 .nodes_of(Role::Logger)
                 .map(|entry| configuration.route(entry, entry.address))
                 .collect(),
-            // Events lag behind committed frames by the engine's ring at most, and these behind the last
-            // frame by the uncommitted ones.
+            // Events trail the commit index by at most the engine's ring size, and the commit index trails
+            // the last frame by at most the uncommitted limit.
             remembered: rings.engine + rings.uncommitted,
             present: configuration.timing.present(),
             commit_gate: true,
@@ -92,7 +93,7 @@ impl GatewaySettings {
             backpressure: BackpressureLimits {
                 engine_backlog: rings.engine,
                 uncommitted: rings.uncommitted,
-                // Clients do not notice a failover in the usual time.
+                // Long enough that a normal failover causes no rejections.
                 leader_timeout: Nanos(2 * configuration.timing.failover.0),
                 report_validity: Nanos(2 * configuration.timing.present().0),
                 successor_patience: SUCCESSOR_PATIENCE,

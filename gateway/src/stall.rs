@@ -1,12 +1,12 @@
-//! Notices that clients wait and nothing comes back, whatever the cause.
+//! Detects that client requests are outstanding and making no progress, whatever the cause.
 
 use wire::Nanos;
 
-/// Watches the progress of what a gateway waits for.
+/// Reports a stall when a progress counter stays unchanged for `timeout` while work is outstanding.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct StallWatch {
     timeout: Nanos,
-    /// The progress so far, and since when the gateway has waited for more.
+    /// The counter's last value and when it was first seen, or `None` while nothing is outstanding.
     waiting: Option<(u64, Nanos)>,
     is_stalled: bool,
 }
@@ -16,7 +16,7 @@ impl StallWatch {
         Self { timeout, waiting: None, is_stalled: false }
     }
 
-    /// Takes a number that grows with progress; `None` while nothing is awaited.
+    /// Records the current value of the progress counter. Pass `None` while nothing is outstanding.
     pub(crate) fn update(&mut self, now: Nanos, progress: Option<u64>) {
         let unchanged = self.waiting.filter(|(before, _)| Some(*before) == progress);
         self.waiting = unchanged.or(progress.map(|progress| (progress, now)));

@@ -1,4 +1,6 @@
-//! Decides which streams wake the gateway. Only events do, while clients wait for them; commits are read when an event needs them.
+//! Decides which cluster streams wake the gateway's thread. Normally only events do, and only while clients
+//! are waiting for them. Frames and acknowledgements are read on demand, when an event needs the commit
+//! index.
 
 use super::{GatewayLink, GatewayPorts};
 use bus::{Publication, Socket, Subscription, Transport};
@@ -6,8 +8,8 @@ use std::os::fd::RawFd;
 use wire::Nanos;
 
 impl<T: Transport> GatewayLink<T> {
-    /// Reads the commits if an event has arrived that may need them. They are also read after each heartbeat
-    /// of the leader.
+    /// Schedules a read of frames and acknowledgements if an event may need a newer commit index. They are
+    /// also read after each leader heartbeat.
     pub(crate) fn schedule_commit_reads_if_needed(&mut self) {
         if self.is_event_waiting || self.ports.events.may_have_data() {
             self.schedule_commit_reads();
@@ -19,16 +21,17 @@ impl<T: Transport> GatewayLink<T> {
         self.ports.sequenced.schedule_read();
     }
 
-    /// Reads all streams in this cycle.
+    /// Schedules a read of frames, acknowledgements and events in this cycle.
     pub(super) fn schedule_reads(&mut self) {
         self.schedule_commit_reads();
         self.ports.events.schedule_read();
     }
 
-    /// Sets whether a client or an unanswered command waits for events. Without, they are read after each heartbeat of the
-    /// leader, so that gateways without clients leave the processors to the others.
+    /// Sets whether a client or an unanswered command is waiting for events. If not, events are read only
+    /// after each leader heartbeat, so that an idle gateway leaves the CPU to other nodes.
     ///
-    /// An engine of this thread that publishes, and is in no dispute, has each event first. The other one's copies can wait too then.
+    /// A publishing engine on this thread always delivers each event first. Unless a dispute is open, the
+    /// other engine's duplicates then need not wake the gateway either.
     pub(crate) fn set_events_awaited(&mut self, are_awaited: bool) {
         if are_awaited && !self.halt.is_disputed() {
             self.ports.events.prefer_own_thread();
@@ -37,14 +40,15 @@ impl<T: Transport> GatewayLink<T> {
         }
     }
 
-    /// Sets whether an event waits for the commit of its cause. Then commits wake the gateway.
+    /// Sets whether an event is waiting for its command to commit. While one is, frames and acknowledgements
+    /// wake the gateway.
     pub(super) fn set_awaiting(&mut self, is_waiting: bool) {
         self.is_event_waiting = is_waiting;
         self.ports.acks.set_wakeups(is_waiting);
         self.ports.sequenced.set_wakeups(is_waiting);
     }
 
-    /// Whether no message has to be received or sent at once.
+    /// Whether the link has nothing urgent to receive or send.
     pub(crate) fn is_idle(&self, now: Nanos) -> bool {
         let GatewayPorts { control, acks, sequenced, events, catch_up, commands, .. } = &self.ports;
         let has_come = control.is_urgent()

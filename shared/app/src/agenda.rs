@@ -1,47 +1,48 @@
-//! What a leading sequencer stamps by itself for an application, such as its first definitions and the steps of a calendar.
+//! An application's *agenda*: the commands that the leading sequencer originates on its behalf, such as the
+//! initial definitions and the scheduled steps of a trading calendar.
 
 use cluster::stream_state::FIRST_ADMINISTRATIVE_KIND;
 use std::fmt::Debug;
 use wire::{AttachmentBuffer, CommandBody, CommandKind, Frame, Nanos, Rules, SourceSeq};
 
-/// A command that the sequencer stamps in its own name.
+/// A command that the sequencer itself originates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnCommand {
-    /// An administrative kind.
+    /// The command kind, which must be in the administrative range.
     pub kind: u8,
-    /// Its body.
+    /// The encoded body.
     pub body: Vec<u8>,
     /// Its attachments.
     pub attachments: AttachmentBuffer,
 }
 
 impl OwnCommand {
-    /// This command, without attachments.
+    /// Encodes `body` as a command without attachments.
     pub fn of<B: CommandBody>(body: &B) -> Self {
         Self { kind: B::KIND as u8, body: body.as_bytes().to_vec(), attachments: AttachmentBuffer::default() }
     }
 }
 
-/// What an agenda learns of a frame.
+/// A summary of a log frame, limited to what an agenda needs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Logged {
     /// The start of an epoch, or the activation of rules.
     Beginning,
     /// An administrative command.
     Administration {
-        /// Its kind.
+        /// The command kind.
         kind: u8,
-        /// Its body.
+        /// The encoded body.
         body: Box<[u8]>,
-        /// A sequencer stamped it by itself; no operator has ordered it.
+        /// Whether a sequencer originated the command, as opposed to an operator.
         is_own: bool,
     },
-    /// Any other frame, or several.
+    /// Any other frame, or a run of such frames.
     Other,
 }
 
 impl Logged {
-    /// What this frame is.
+    /// Summarises a frame.
     #[inline]
     #[must_use]
     pub fn of(frame: &Frame<'_>) -> Self {
@@ -60,51 +61,54 @@ impl Logged {
     }
 }
 
-/// The log on which a leader begins its epoch.
+/// Describes the log that a new leader inherits.
 #[derive(Clone, Copy, Debug)]
 pub struct Takeover<'a> {
-    /// The frames after the committed ones. They may still become void.
+    /// The adopted frames after the commit index. A later leader may still truncate them.
     pub adopted: &'a [Logged],
     /// The active rules.
     pub rules: Rules,
     /// See [`cluster::StreamState::founding_commands`].
     pub founded: usize,
-    /// The time of its last stamp; the present time for a new log.
+    /// The log's last timestamp, or the current time if the log is new.
     pub since: Nanos,
 }
 
-/// Every sequencer has one, which follows the committed log. The defaults stamp nothing.
+/// Supplies the commands that the leader originates for an application. Every sequencer, including a standby,
+/// keeps its agenda up to date from the committed log. The default methods produce no commands.
 pub trait Agenda: Debug + Send {
-    /// Forgets the log, and begins with the [definitions](crate::Machine::definitions) of a snapshot, which may be empty.
+    /// Resets the agenda to a snapshot's [definitions](crate::Machine::definitions), which may be empty.
     fn restore(&mut self, _definitions: &[u8]) {}
 
-    /// Takes the next committed frame.
+    /// Applies the next committed frame.
     fn handle_committed(&mut self, _frame: &Logged) {}
 
-    /// Its sequencer leads from now on. Returns the founding commands that the log lacks.
+    /// Called when the sequencer becomes the leader. Returns the founding commands (the initial
+    /// configuration) that the log still lacks.
     fn begin(&mut self, _time: Nanos, _log: Takeover<'_>) -> Vec<OwnCommand> {
         Vec::new()
     }
 
-    /// The time of the next step. No frame is stamped with this time or a later one before that step is.
+    /// The time of the next scheduled step. Until that step is sequenced, all frames get earlier timestamps.
     fn barrier(&self) -> Nanos {
         Nanos(u64::MAX)
     }
 
-    /// The next step that is due, and its time. It counts as stamped.
+    /// Removes and returns the next due step with its scheduled time. The caller must sequence it.
     fn poll_step(&mut self, _time: Nanos) -> Option<(Nanos, OwnCommand)> {
         None
     }
 
-    /// Commands to stamp together, if they fit: `uncommitted` frames are not committed, and at most `limit` may be.
+    /// The next group of commands to sequence back to back, if it fits. `uncommitted` is the current number
+    /// of uncommitted frames, and `limit` the maximum.
     fn poll_commands(&mut self, _time: Nanos, _uncommitted: usize, _limit: usize) -> Option<Vec<OwnCommand>> {
         None
     }
 
-    /// The leader activates newer rules.
+    /// Called when the leader activates a newer rules version.
     fn handle_rules(&mut self, _rules: Rules) {}
 
-    /// An operator has taken the time of the log back to this one.
+    /// Called when an operator resets the log's time backwards to the given time.
     fn handle_time_reset(&mut self, _time: Nanos) {}
 }
 

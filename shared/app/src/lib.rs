@@ -1,19 +1,20 @@
-//! What an application gives the engines of a cluster: a deterministic [`Machine`]. No I/O.
+//! The interface between an application and the cluster's engines: a deterministic state [`Machine`]. This
+//! crate does no I/O.
 //!
-//! - `machine`: the traits
-//! - `agenda`: what a sequencer stamps for the application
-//! - `replica`: a machine at a position of the log, with the running digest
-//! - `sink`: the events of one command
+//! - `machine`: the traits that an application implements
+//! - `agenda`: the commands that the sequencer originates for the application
+//! - `replica`: a machine together with its log position and running digest
+//! - `sink`: collects the events of one command
 //!
 //! # Invariants
 //!
-//! - The same frames in the same order give the same events and digests, in every process and at every time.
-//! - A frame that does not follow the last one, or that the machine cannot read, changes nothing.
+//! - The same frames in the same order produce the same events and digests, in any process and at any time.
+//! - A frame that does not follow the previous one, or that the machine cannot decode, changes nothing.
 //!
 //! # Decisions
 //!
-//! - Replicas are generic, and the sink's methods are inline: a command takes about a thousand instructions, and the release profile
-//!   does not optimize across crates.
+//! - Replicas are generic and the sink's methods are inlined, because call overhead matters: a command takes
+//!   only about a thousand instructions, and the release profile does not optimize across crates.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,11 @@
-//! The traits of a replicated state machine.
+//! The traits that an application implements to run as a replicated state machine.
+//!
+//! [`Executor`] turns commands into events, and [`Machine`] adds construction and snapshots. Implementations
+//! must be deterministic. Every engine executes the same log independently, and failover, recovery by replay
+//! and divergence detection all rely on the results being identical.
+//!
+//! Changes in behaviour are tied to a *rules version* that is activated in the log, so a newer build replays
+//! old frames with their original results.
 
 use crate::{Divergence, EventSink};
 use std::error::Error;
@@ -7,160 +14,169 @@ use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
 use wire::{Frame, Nanos, Outbound, Position, Rules};
 
-/// Executes commands. The outcome depends on the frames alone: it reads no clock, draws no random numbers and does no I/O.
+/// Executes commands deterministically. The outcome must depend only on the frames, so an implementation must
+/// not read a clock, draw random numbers or do I/O.
 ///
-/// A command is executed before it is committed, and is undone by restoring a snapshot. So it has no effect but its events.
+/// Commands are executed speculatively, before they commit, and are rolled back by restoring a snapshot. A
+/// command must therefore have no external effect other than its events.
 pub trait Executor: Sized {
-    /// What is read of a frame once, to be announced and applied.
+    /// A decoded command. A frame is decoded once, and the result is used for both `announce` and `apply`.
     type Command<'a>;
 
-    /// If the frame cannot be read, [`Executor::apply`] says why.
+    /// Decodes a frame's command. Any decoding error is deferred and reported by [`Executor::apply`].
     fn decode<'a>(frame: &Frame<'a>) -> Self::Command<'a>;
 
-    /// A command will be applied soon, after those that were announced before it. The machine may load the memory that this will need.
-    /// It must not change its state.
+    /// A prefetch hint: this command will be applied soon, after those announced before it. The machine may
+    /// prefetch the memory that it will need, but must not change its state.
     #[inline]
     fn announce(&mut self, _next: &Decoded<'_, Self::Command<'_>>) {}
 
-    /// Applies one frame, which may be one of the cluster's own, and writes its events. Their order is part of the outcome.
+    /// Applies one frame and emits its events, in a deterministic order. The frame may be one of the
+    /// cluster's own commands.
     ///
     /// # Errors
-    /// This build cannot execute the command as it was meant, and has changed nothing.
+    /// This build cannot execute the command correctly. The state is unchanged.
     fn apply(
         &mut self,
         decoded: &Decoded<'_, Self::Command<'_>>,
         events: &mut EventSink,
     ) -> Result<(), Divergence>;
 
-    /// Skips a command that made an engine panic, and answers its sender. Its content may change nothing in the state.
+    /// Skips a quarantined command (one that made an engine panic) and responds to its sender. The command's
+    /// content must not affect the state.
     ///
     /// # Errors
     /// As [`Executor::apply`].
     fn skip(&mut self, frame: &Frame<'_>, events: &mut EventSink) -> Result<(), Divergence>;
 }
 
-/// A frame with its command.
+/// A frame together with its decoded command.
 #[derive(Clone, Copy, Debug)]
 pub struct Decoded<'a, C> {
     /// The frame.
     pub frame: Frame<'a>,
-    /// What [`Executor::decode`] has made of it.
+    /// The result of [`Executor::decode`] for the frame.
     pub command: C,
 }
 
 /// An [`Executor`] that an engine can create, store and restore.
 pub trait Machine: Executor + Debug + Send + 'static {
-    /// What an engine's configuration says about it, such as the memory to reserve.
+    /// The machine's settings from the engine's configuration, such as how much memory to reserve.
     type Config: Clone + Debug + Send + Sync + 'static;
-    /// Why no machine can have a configuration.
+    /// The error for a configuration from which no machine can be created.
     type ConfigError: Error + Send + Sync + 'static;
-    /// Why bytes are no state.
+    /// The error for snapshot data that cannot be restored.
     type StateError: Error + Send + Sync + 'static;
 
-    /// The newest version of its behaviour that this build has.
+    /// The newest rules version that this build implements.
     const NEWEST_RULES: Rules;
     /// The versions of snapshots that [`Machine::restore`] reads.
     const SNAPSHOT_VERSIONS: RangeInclusive<u32>;
 
-    /// A machine before the first frame.
+    /// Creates a machine in its initial state, before the first frame.
     ///
     /// # Errors
-    /// The configuration asks for too much.
+    /// The configuration exceeds what the machine supports.
     fn new(config: &Self::Config) -> Result<Self, Self::ConfigError>;
 
-    /// The version of its behaviour that the log has activated.
+    /// The rules version that the log has activated.
     fn rules(&self) -> Rules;
 
-    /// Writes the whole state, in an order that depends on the state alone. This runs in a forked child, so it must use no lock and
-    /// no other thread.
+    /// Serialises the whole state canonically, so that equal states produce equal bytes. This runs in a
+    /// forked child process, so it must not take locks or rely on other threads.
     ///
     /// # Errors
-    /// Those of `to`.
+    /// Writing to `to` failed.
     fn snapshot(&self, to: &mut impl Write) -> io::Result<()>;
 
-    /// The machine that wrote these bytes. `self` is a new one.
+    /// Loads a snapshot into `self`, which must be newly created.
     ///
     /// # Errors
-    /// They cannot be read, or do not fit its configuration.
+    /// The snapshot cannot be read, or is incompatible with the machine's configuration.
     fn restore(self, from: &mut impl Read) -> Result<Self, RestoreError<Self::StateError>>;
 
-    /// The version of what [`Machine::snapshot`] writes now.
+    /// The format version that [`Machine::snapshot`] would write for the current state.
     fn snapshot_version(&self) -> u32 {
         *Self::SNAPSHOT_VERSIONS.end()
     }
 
-    /// Events for nodes that begin with a snapshot, and do not restore the machine. They have this cause and time, and `next` is
-    /// the number of the first event after the snapshot.
+    /// Encodes the events that bootstrap nodes which start from a snapshot without restoring the machine,
+    /// such as gateways and sequencers. The events carry the given cause and timestamp. `next` is the number
+    /// of the first event after the snapshot.
     fn definitions(&self, _cause: Position, _timestamp: Nanos, _next: Outbound) -> Vec<u8> {
         Vec::new()
     }
 
-    /// The events of one command for which memory is reserved. More take a moment longer.
+    /// How many events per command to preallocate memory for. A command that emits more pays for growing the
+    /// buffer.
     fn reserved_events(_config: &Self::Config) -> usize {
         64
     }
 
-    /// Touches the memory that it has reserved, so that no command waits for the kernel.
+    /// Touches all reserved memory up front, so that no command incurs a page fault.
     fn prefault(&mut self) {}
 
-    /// The values of a configuration that change outcomes, if [`Machine::depends_on_config`]. An engine stops if the hot one has others.
+    /// The configuration values that affect outcomes when [`Machine::depends_on_config`] is true. An engine
+    /// stops if its values differ from the hot engine's.
     fn deciding_values(_config: &Self::Config) -> Vec<(String, u64)> {
         Vec::new()
     }
 
-    /// Whether they do under these rules. Whatever the log can say is better said there.
+    /// Whether outcomes depend on the local configuration under this rules version. Prefer recording such
+    /// settings in the log.
     fn depends_on_config(_rules: Rules) -> bool {
         false
     }
 
-    /// For the engine's status and metrics.
+    /// The size of the state, for the engine's status and metrics.
     fn gauges(&self) -> Gauges {
         Gauges::default()
     }
 
-    /// A planted fault: it executes commands wrongly from now on.
+    /// Fault injection for tests: makes the machine execute commands incorrectly from now on.
     #[cfg(lockstep_planted)]
     fn misread(&mut self, _misreading: Misreading) {}
 }
 
-/// Why a machine is not restored.
+/// Why restoring a machine from a snapshot failed.
 #[derive(Debug)]
 pub enum RestoreError<E> {
-    /// An error of the reader.
+    /// Reading the snapshot failed.
     Io(io::Error),
-    /// The bytes are no state. An older snapshot may be.
+    /// The snapshot does not contain a valid state. An older snapshot may still work.
     Invalid(E),
-    /// It was written under other [deciding values](Machine::deciding_values), so the log would have other outcomes here. The engine stops.
+    /// The snapshot was written with different [deciding values](Machine::deciding_values), so this engine
+    /// would compute different outcomes from the log. The engine stops.
     OtherConfig(E),
 }
 
-/// How large a state is.
+/// Measurements of the size of a machine's state.
 #[derive(Clone, Debug, Default)]
 pub struct Gauges {
-    /// The entries of its main table.
+    /// The number of entries in the machine's main table.
     pub entries: u64,
-    /// The ids that it remembers to recognise repeated requests.
+    /// The number of idempotency keys retained to detect duplicate requests.
     pub remembered_ids: u64,
-    /// What waits for an operator.
+    /// The number of problems that need an operator's attention.
     pub open_problems: u64,
-    /// The tables whose size an operator can raise.
+    /// The usage of the tables whose capacity an operator can raise.
     pub limits: Vec<Usage>,
-    /// The other tables.
+    /// The usage of the tables whose capacity an operator cannot raise.
     pub tables: Vec<Usage>,
 }
 
 /// How full a table is.
 #[derive(Clone, Copy, Debug)]
 pub struct Usage {
-    /// Its name.
+    /// The table's name.
     pub name: &'static str,
-    /// Its rows.
+    /// The number of rows in use.
     pub used: u32,
-    /// The most that it holds.
+    /// The table's capacity in rows.
     pub limit: u32,
 }
 
-/// A version of a machine's behaviour that is newer than this build.
+/// The log activates a rules version that is newer than this build supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("rules {asked} are asked for, but this build knows them up to {known} only")]
 pub struct UnknownRules {
@@ -170,10 +186,11 @@ pub struct UnknownRules {
     pub known: Rules,
 }
 
-/// How many commands ahead a driver announces them.
+/// The prefetch distance: how many commands ahead of execution a driver calls `announce`.
 pub const LOOKAHEAD: usize = 24;
 
-/// The commands to announce before the one at `at` is executed, if all of these are executed in their order.
+/// The commands to announce (prefetch) just before executing `commands[at]`, when the batch is executed in
+/// order. The first call fills the lookahead window, and each later call adds one command.
 #[inline]
 #[must_use]
 pub fn to_announce<T>(commands: &[T], at: usize) -> &[T] {
@@ -184,35 +201,36 @@ pub fn to_announce<T>(commands: &[T], at: usize) -> &[T] {
     }
 }
 
-/// Which commands a machine misreads. It is not part of the state: a restored machine, or a replay of the log, reads correctly.
+/// Fault injection: which commands a machine executes incorrectly. The setting is not part of the state, so a
+/// restored machine or a replay of the log behaves correctly.
 #[cfg(lockstep_planted)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Misreading {
-    /// None.
+    /// Execute all commands correctly.
     #[default]
     None,
-    /// Those whose id begins with [`cluster::planted::DOUBLE_QTY`].
+    /// Misread commands whose id begins with [`cluster::planted::DOUBLE_QTY`].
     ById,
-    /// All.
+    /// Misread commands regardless of their id.
     All,
 }
 
-/// When an engine's process misreads orders by their ClOrdID.
+/// Fault injection: for how long an engine process misreads orders that are marked by their ClOrdID.
 #[cfg(lockstep_planted)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PlantedMisreading {
     /// Never.
     #[default]
     Never,
-    /// Until it is found wrong and begins again.
+    /// Until the engine is found to have diverged and rebuilds its state.
     Once,
-    /// Always.
+    /// Even after the engine rebuilds its state.
     Always,
 }
 
 #[cfg(lockstep_planted)]
 impl PlantedMisreading {
-    /// From `once` or `always`; anything else is never.
+    /// Parses `once` or `always`. Any other string means `Never`.
     #[must_use]
     pub fn of(word: &str) -> Self {
         match word {

@@ -1,16 +1,23 @@
-//! A state machine that follows the log: it checks the continuity of the history, and keeps the running digest with its marks.
+//! Applies the log to a state machine, one frame at a time.
+//!
+//! The replica accepts a frame only if it extends the hash chain, so gaps, duplicates and frames from another
+//! history never reach the machine. It folds each position and its events into a *running digest*. Engines
+//! compare these digests to detect divergence without hashing their whole state. Because engines progress at
+//! different speeds, the replica also keeps *marks*: samples of the digest at positions that all engines
+//! share.
 
 use crate::{Decoded, EventSink, Executor, Machine, UnknownRules};
 use cluster::StreamState;
 use twox_hash::XxHash3_64;
 use wire::{Digest, Frame, FrameError, Outbound, Position, event};
 
-/// A mark is set at every multiple of this sequence number, and wherever a snapshot is taken.
+/// The digest is sampled at every sequence number that is a multiple of this, and at every snapshot position.
 pub const MARK_EVERY: u64 = 1024;
-/// Number of marks that are kept; the oldest goes first.
+/// The number of digest samples retained. The oldest is evicted first.
 pub const MARKS_KEPT: usize = 32;
 
-/// The running digest at one position. Two engines at the same position (chain included) must have the same mark.
+/// The running digest at one position. Two engines at the same position (chain included) must have the same
+/// mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Mark {
     /// The position.
@@ -21,7 +28,7 @@ pub struct Mark {
     pub outbound: Outbound,
 }
 
-/// What a replica needs besides the state of the machine to continue behind a position.
+/// What a replica needs, besides the machine's state, to resume after a position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaCheckpoint {
     /// The last executed position.
@@ -30,11 +37,11 @@ pub struct ReplicaCheckpoint {
     pub digest: Digest,
     /// The outbound number of the next event.
     pub outbound: Outbound,
-    /// What a sequencer needs to know of the history up to this position.
+    /// The state that a sequencer needs to continue the log from this position.
     pub ledger: StreamState,
 }
 
-/// The replica cannot execute the frame, and must not go on. Nothing was applied.
+/// The replica cannot execute the frame and must not continue. Nothing was applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Divergence {
     /// The frame does not follow the last one: a gap, a repetition, or another history.
@@ -68,7 +75,8 @@ pub enum Divergence {
     },
 }
 
-/// The core of an engine. Hot and standby engines run the same code: only their driver decides whether the events are published.
+/// The core of an engine. Hot and standby engines run the same code: only their driver decides whether the
+/// events are published.
 #[derive(Clone, Debug)]
 pub struct Replica<S> {
     machine: S,
@@ -82,7 +90,8 @@ pub struct Replica<S> {
 }
 
 impl<S: Executor> Replica<S> {
-    /// A replica before the first frame. `machine` must be new, and `events` should have room for the events of one command.
+    /// Creates a replica at the start of the log. `machine` must be new, and `events` should have capacity
+    /// for the events of one command.
     #[must_use]
     pub fn new(machine: S, events: EventSink) -> Self {
         let nowhere = Mark { at: Position::GENESIS, digest: Digest(0), outbound: Outbound(1) };
@@ -97,7 +106,8 @@ impl<S: Executor> Replica<S> {
         }
     }
 
-    /// A replica that continues behind a checkpoint. It has the mark of this position, and no earlier ones.
+    /// Creates a replica that resumes after a checkpoint. Its only mark is the one at the checkpoint's
+    /// position.
     #[must_use]
     pub fn restore(machine: S, mut events: EventSink, checkpoint: ReplicaCheckpoint) -> Self {
         let ReplicaCheckpoint { position, digest, outbound, ledger: stream_state } = checkpoint;
@@ -107,20 +117,20 @@ impl<S: Executor> Replica<S> {
         replica
     }
 
-    /// Announces a frame that will be executed soon, so that the memory is loaded which that needs. A driver that knows the next frames
-    /// calls this once for each, in their order and up to [`LOOKAHEAD`](crate::LOOKAHEAD) frames before it executes them. It changes
-    /// nothing in the outcome, also if the frame is never executed.
+    /// Lets the machine prefetch memory for a frame that will be executed soon. A driver that knows the
+    /// upcoming frames calls this once for each, in order, up to [`LOOKAHEAD`](crate::LOOKAHEAD) frames
+    /// ahead. It never affects the outcome, even if the frame is not executed.
     pub fn announce(&mut self, frame: &Frame<'_>) {
         self.machine.announce(&Self::decode(*frame));
     }
 
-    /// See [`Replica::announce`].
+    /// Like [`Replica::announce`], for a frame that is already decoded.
     #[inline]
     pub fn announce_decoded(&mut self, decoded: &Decoded<'_, S::Command<'_>>) {
         self.machine.announce(decoded);
     }
 
-    /// Decodes a frame once, to be announced and executed.
+    /// Decodes a frame, so that announcing and applying it can share the result.
     #[inline]
     #[must_use]
     pub fn decode(frame: Frame<'_>) -> Decoded<'_, S::Command<'_>> {
@@ -135,8 +145,8 @@ impl<S: Executor> Replica<S> {
         self.decode_and_apply(None, frame)
     }
 
-    /// Like [`Replica::apply`], for a frame of which the caller has checked that it follows `before` ([`Frame::follows`]): the chain is
-    /// not computed again.
+    /// Like [`Replica::apply`], but does not recompute the chain hash. The caller must have checked that the
+    /// frame follows `before` ([`Frame::follows`]).
     ///
     /// # Panics
     /// As [`Replica::apply`].
@@ -149,7 +159,8 @@ impl<S: Executor> Replica<S> {
         self.apply_decoded(before, &Self::decode(*frame))
     }
 
-    /// [`Replica::apply_behind`] with a position, else [`Replica::apply`].
+    /// Executes an already decoded frame. Behaves like [`Replica::apply_behind`] if `before` is given, and
+    /// like [`Replica::apply`] otherwise.
     ///
     /// # Panics
     /// As [`Replica::apply`].
@@ -167,7 +178,7 @@ impl<S: Executor> Replica<S> {
         Ok(())
     }
 
-    /// Skips the command of the next frame (see [`Executor::skip`]); else like [`Replica::apply`].
+    /// Advances past the next frame like [`Replica::apply`], but skips its command (see [`Executor::skip`]).
     pub fn skip(&mut self, frame: &Frame<'_>) -> Result<(), Divergence> {
         self.begin(frame, frame.follows(self.position))?;
         self.machine.skip(frame, &mut self.events)?;
@@ -215,13 +226,13 @@ impl<S: Executor> Replica<S> {
         self.digest
     }
 
-    /// What a sequencer needs to know of the history up to here.
+    /// The state that a sequencer needs to continue the log from the current position.
     #[must_use]
     pub fn stream_state(&self) -> &StreamState {
         &self.stream_state
     }
 
-    /// What a snapshot needs besides the machine.
+    /// Captures the replica's own state, which a snapshot stores alongside the machine's.
     #[must_use]
     pub fn checkpoint(&self) -> ReplicaCheckpoint {
         let Self { position, digest, .. } = *self;
@@ -234,17 +245,19 @@ impl<S: Executor> Replica<S> {
         self.events.outbound()
     }
 
-    /// The encoded events of the last frame, in order, without their sender. None after an error.
+    /// The last frame's encoded events, in order, with the publishing engine not yet filled in. Empty after
+    /// an error.
     pub fn events(&self) -> impl ExactSizeIterator<Item = &[u8]> {
         self.events.iter()
     }
 
-    /// The same events, for `wire::event::set_publisher` to set the publishing engine. The digest does not cover that.
+    /// Mutable access to the last frame's events, so that `wire::event::set_publisher` can fill in the
+    /// publishing engine. The digest does not cover the publisher.
     pub fn events_mut(&mut self) -> impl ExactSizeIterator<Item = &mut [u8]> {
         self.events.iter_mut()
     }
 
-    /// Completes the events of the last frame with their flags, publisher and checksum, and passes each on.
+    /// Fills in the flags, publisher and checksum of the last frame's events, and passes each event to `to`.
     #[inline]
     pub fn finish_events(&mut self, publisher: event::PublishingEngine, mut to: impl FnMut(&[u8])) {
         self.finish_headers(publisher, |bytes| {
@@ -253,7 +266,8 @@ impl<S: Executor> Replica<S> {
         });
     }
 
-    /// The same without the checksums, which events need only if they are sent.
+    /// Like `finish_events`, but omits the checksums, which are needed only for events that are actually
+    /// sent.
     #[inline]
     pub fn finish_headers(&mut self, publisher: event::PublishingEngine, mut to: impl FnMut(&mut [u8])) {
         if let Some(bytes) = self.events.only_mut() {
@@ -288,13 +302,13 @@ impl<S: Executor> Replica<S> {
         &self.machine
     }
 
-    /// The state machine, for what changes no outcome.
+    /// Mutable access to the state machine. Use it only for changes that cannot affect outcomes.
     #[doc(hidden)]
     pub fn machine_mut(&mut self) -> &mut S {
         &mut self.machine
     }
 
-    /// The same replica with its machine in another type.
+    /// Converts the machine with `wrap`, keeping the rest of the replica's state.
     #[must_use]
     pub fn map<T>(self, wrap: impl FnOnce(S) -> T) -> Replica<T> {
         let Self { machine, events, position, digest, stream_state, marks, marks_set } = self;
@@ -317,7 +331,8 @@ impl<M: Machine> Replica<M> {
     }
 }
 
-/// XXH3-64 over the position, then over each event's content, each seeded with the hash before.
+/// Extends the running digest with XXH3-64 over the position and then each event's content, seeding each hash
+/// with the previous one.
 #[inline(never)]
 fn fold(before: Digest, at: Position, events: &EventSink) -> Digest {
     let mut place = [0; 20];
@@ -333,7 +348,8 @@ fn fold(before: Digest, at: Position, events: &EventSink) -> Digest {
     Digest(digest)
 }
 
-/// The same with one hash for each event, whose content has the position. A hash without a seed takes a quarter less.
+/// A faster alternative to `fold` that computes one unseeded hash per event, which costs a quarter less than
+/// a seeded one. The position needs no hash of its own, because each event contains it.
 #[inline(always)]
 fn fold_events(before: Digest, events: &EventSink) -> Digest {
     match events.only() {
@@ -346,7 +362,7 @@ fn fold_events(before: Digest, events: &EventSink) -> Digest {
 fn fold_event(Digest(before): Digest, bytes: &[u8]) -> Digest {
     let (head, body) = event::content(bytes);
     let head = head.first_chunk().expect("length, kind, version and the low half of the number");
-    // Each step can be undone, so digests that differ stay different while the events are equal.
+    // Each mixing step is invertible, so two digests that differ cannot converge while the events are equal.
     let mixed = (before ^ u64::from_le_bytes(*head)).wrapping_mul(0x9E37_79B9_7F4A_7C15).rotate_left(32);
     Digest(mixed ^ XxHash3_64::oneshot(body))
 }

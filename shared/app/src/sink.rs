@@ -1,4 +1,8 @@
-//! The events of one command: encoded, numbered, and held until they are published.
+//! Collects the events of one command until the engine publishes them.
+//!
+//! Events are encoded directly into reusable buffers, so the usual command allocates nothing. Each event gets
+//! the next *outbound number*, a gap-free sequence across all commands. It depends only on the log, so
+//! receivers can deduplicate the events of different engines.
 
 #[cfg(feature = "exchange")]
 use wire::EventBody;
@@ -10,7 +14,7 @@ use wire::{
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-/// Room for one event, aligned to a cache line. One with long attachments continues in the next ones.
+/// A cache-line-aligned slot for one event. An event with long attachments spills into the following slots.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C, align(64))]
 struct EventBuffer([u8; MAX_FRAME_LEN]);
@@ -23,14 +27,14 @@ impl EventBuffer {
     }
 }
 
-/// The events of one command, encoded but not yet sealed with their sender. The sink counts the outbound number, which goes on
-/// from command to command. The number within a session belongs to the session table.
+/// The encoded events of one command, without their publisher and checksum. The sink assigns outbound
+/// numbers, which continue across commands. Per-session report numbers come from the caller's session table.
 #[derive(Clone, Debug)]
 pub struct EventSink {
     /// Never shrinks: the first `used` buffers hold events, the rest is spare.
     buffers: Vec<EventBuffer>,
     used: usize,
-    /// The number of events, and the first buffer of the last one.
+    /// The number of events. `last` is the index of the buffer in which the newest event starts.
     count: usize,
     last: usize,
     next: Outbound,
@@ -38,19 +42,20 @@ pub struct EventSink {
     timestamp: Nanos,
 }
 
-/// How far a command's events were at one moment.
+/// A point in the current command's events to which the sink can roll back.
 #[derive(Clone, Copy, Debug)]
 pub struct Savepoint {
     used: usize,
     last: usize,
 }
 
-/// The place of an event of the present command.
+/// A handle to an event that the current command has emitted.
 #[derive(Clone, Copy, Debug)]
 pub struct Written(usize);
 
 impl EventSink {
-    /// An empty sink with room for this many events of one command. It grows if a command causes more, which is rare.
+    /// Creates an empty sink with capacity for `events` events per command. It grows in the rare case that a
+    /// command emits more.
     #[must_use]
     pub fn with_capacity(events: usize) -> Self {
         let events = events.max(1);
@@ -65,13 +70,14 @@ impl EventSink {
         }
     }
 
-    /// Continues with this outbound number, behind events that another process wrote.
+    /// Resumes numbering at `next` when a replica is restored from a checkpoint.
     pub(crate) fn resume(&mut self, next: Outbound) {
         self.clear();
         self.next = next;
     }
 
-    /// Clears the events of the last command. The following ones are caused by `cause` and have this timestamp.
+    /// Starts a new command and clears the previous command's events. New events will carry `cause` (the
+    /// command's position) and `timestamp`.
     #[inline]
     pub fn begin(&mut self, cause: Position, timestamp: Nanos) {
         self.clear();
@@ -85,7 +91,7 @@ impl EventSink {
         (self.used, self.count) = (0, 0);
     }
 
-    /// For [`EventSink::roll_back`].
+    /// Marks the current end of the events, for a later [`EventSink::roll_back`].
     #[inline]
     #[must_use]
     pub fn savepoint(&self) -> Savepoint {
@@ -111,7 +117,7 @@ impl EventSink {
         event::write(to, metadata, body);
     }
 
-    /// The same for a body that is made in its place.
+    /// Like `emit`, but takes a closure so that the body can be constructed in place.
     #[inline(always)]
     #[cfg(feature = "exchange")]
     pub fn emit_with<B: EventBody>(
@@ -125,7 +131,8 @@ impl EventSink {
         to[event::EVENT_HEADER_LEN..][..size_of::<B>()].copy_from_slice(body().as_bytes());
     }
 
-    /// Adds an event, and returns its buffer and what belongs into its header. The caller writes both.
+    /// Allocates the next event, and returns its buffer and header metadata. The caller must write the header
+    /// and the body.
     #[inline(always)]
     pub fn add(
         &mut self,
@@ -143,13 +150,14 @@ impl EventSink {
             session,
             report,
         };
-        // Neither events in memory nor those of all time come near 2⁶⁴.
+        // Wrapping arithmetic is safe here: neither the buffered events nor the all-time total can approach
+        // 2⁶⁴.
         (self.last, self.used) = (at, at.wrapping_add(1));
         (self.count, self.next) = (self.count.wrapping_add(1), Outbound(self.next.0.wrapping_add(1)));
         (&mut self.buffers[at].0, metadata)
     }
 
-    /// Adds attachments to the last event, which has none yet.
+    /// Appends attachments to the last event, which must not have any yet.
     #[inline]
     pub fn attach(&mut self, attachments: Attachments<'_>) {
         if !attachments.is_empty() {
@@ -157,21 +165,22 @@ impl EventSink {
         }
     }
 
-    /// The same for an event of this kind that fits into its buffer with them.
+    /// A fast path for `attach`. The last event must have body type `B`, and must still fit in one buffer
+    /// with the attachments.
     #[inline(always)]
     #[cfg(feature = "exchange")]
     pub fn attach_short<B: EventBody>(&mut self, attachments: Attachments<'_>) {
         attachments.append_to(&mut self.buffers[self.last].0, event::EVENT_HEADER_LEN + size_of::<B>());
     }
 
-    /// Writes attachments after so many bytes of the last event.
+    /// Writes attachments at byte offset `length` of the last event.
     #[inline(never)]
     fn append(&mut self, length: usize, attachments: Attachments<'_>) {
         self.end_last_at(length + attachments.added_len());
         attachments.append_to(self.buffers[self.last..].as_mut_bytes(), length);
     }
 
-    /// Gives the last event the buffers for so many bytes.
+    /// Resizes the last event's allocation to hold `length` bytes, growing the sink if necessary.
     #[inline]
     pub fn end_last_at(&mut self, length: usize) {
         self.used = self.last + length.div_ceil(MAX_FRAME_LEN);
@@ -180,12 +189,12 @@ impl EventSink {
         }
     }
 
-    /// Adds an attachment to the last event, if there is one. It may have others.
+    /// Adds an attachment to the last event, keeping its existing ones. Does nothing if there is no event.
     pub fn add_to_last(&mut self, value: &impl Attachment) {
         self.change_last(|all| all.add(value));
     }
 
-    /// The same for any number of them.
+    /// Lets `add` append any number of attachments to the last event. Does nothing if there is no event.
     pub fn change_last(&mut self, add: impl FnOnce(&mut AttachmentBuffer)) {
         let Some(event) = self.last().and_then(|last| Event::read_verified(self.bytes(last)).ok()) else {
             return;
@@ -196,7 +205,8 @@ impl EventSink {
         self.append(event.bytes().len() - event.attachments().added_len(), all.get());
     }
 
-    /// The last event, with room for so many more bytes. [`EventSink::end_last_at`] must follow if there are any.
+    /// The last event's buffer, with capacity for `more` extra bytes. If `more` is not 0, call
+    /// [`EventSink::end_last_at`] afterwards with the final length.
     #[inline]
     pub fn last_mut(&mut self, more: usize) -> &mut [u8] {
         self.end_last_at(self.buffers[self.last].event_len() + more);
@@ -211,21 +221,22 @@ impl EventSink {
         header.filter(|_| self.count > 0).map(|(header, _)| header)
     }
 
-    /// The place of the last event.
+    /// A handle to the last event, if the current command has emitted any.
     #[inline]
     #[must_use]
     pub fn last(&self) -> Option<Written> {
         (self.count > 0).then_some(Written(self.last))
     }
 
-    /// An event of the present command.
+    /// The encoded bytes of an event that the current command has emitted.
     #[inline]
     #[must_use]
     pub fn bytes(&self, Written(at): Written) -> &[u8] {
         &self.buffers[at..].as_bytes()[..self.buffers[at].event_len()]
     }
 
-    /// Adds a copy of an earlier event for another session. `of` says which event it is.
+    /// Emits a copy of an earlier event, addressed to another session. `of` identifies the original in the
+    /// copy's header.
     pub fn copy(
         &mut self,
         Written(original): Written,
@@ -255,7 +266,7 @@ impl EventSink {
         self.count
     }
 
-    /// True if the command caused none.
+    /// Whether the current command has emitted no events.
     #[inline]
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -294,7 +305,7 @@ impl EventSink {
         self.buffers.as_mut_bytes().get_mut(..length)
     }
 
-    /// The encoded events, in order, to put the sender in.
+    /// Mutable access to the encoded events, in order, for filling in the publisher.
     #[inline]
     pub fn iter_mut(&mut self) -> impl ExactSizeIterator<Item = &mut [u8]> {
         let mut rest = &mut self.buffers[..];

@@ -1,4 +1,4 @@
-//! The digest of a whole state.
+//! Hashes a machine's entire serialised state.
 
 use std::hash::Hasher;
 use std::io::{self, BufWriter, Write};
@@ -8,7 +8,7 @@ use wire::Digest;
 /// Bytes buffered before they are hashed.
 const BLOCK: usize = 1 << 14;
 
-/// Hashes the bytes and drops them.
+/// A writer that hashes its input without storing it.
 pub struct Hashing(XxHash3_64);
 
 impl Write for Hashing {

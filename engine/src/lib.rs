@@ -1,26 +1,39 @@
-//! The engine: an [`app::Machine`] as a node of the cluster, and its snapshots.
+//! The engine: runs a deterministic [`app::Machine`] as a cluster node. It executes the sequenced log,
+//! publishes the resulting events and writes snapshots.
 //!
-//! - With the default feature `exchange`, the crate of that name (`exchange/core`) is re-exported here, and `run` has it as the machine. Code
-//!   that needs nothing else depends on that crate alone.
-//! - [`snapshot`] writes snapshot files while the engine continues, uploads them to the loggers, and rebuilds the state of a past moment.
-//! - `service` opens the sockets, files and threads of an engine.
+//! Every engine executes the same frames. The *hot* engine executes speculatively, before a frame commits, so
+//! that execution overlaps with replication. By default its designated *successor* does the same. Any other
+//! engine is muted: it executes only committed frames and publishes nothing.
+//!
 //! - [`node`] receives the sequenced stream, drives a replica, and publishes its events.
+//! - [`snapshot`] writes snapshot files while the engine keeps running, uploads them to the loggers, and
+//!   rebuilds the state at a past point in time.
+//! - `service` opens the sockets, files and threads of an engine.
+//! - The default feature `exchange` re-exports the `exchange` crate (`exchange/core`), and `run` uses it as
+//!   the machine. Code that needs only the exchange should depend on that crate directly.
 //!
 //! # Invariants
 //!
-//! - An event is published only after its whole command was executed.
-//! - Commands that an epoch change has voided are undone: the engine begins again with a snapshot and the log.
-//! - A snapshot counts only once its position is committed and another engine, if there is one, has had the same digest there. It is used only
-//!   if the file is whole and the log contains its position.
-//! - A command that made the engine panic is recorded, and not executed again unless an operator removes the record.
-//! - An engine that differs from another one executes the log again beside its state. One that was found wrong begins again as another process.
-//! - A new version of the rulebook takes effect with its `RulesVersion` command. Earlier frames keep their events and digests.
+//! - An event is published only after its command has executed completely.
+//! - If a new epoch discards commands that the engine executed speculatively, the engine undoes them by
+//!   rebuilding its state from a snapshot and the log.
+//! - A snapshot is published only after its position has committed and another engine, if there is one, has
+//!   confirmed the digest. It is loaded only if the file is intact and the log contains its position.
+//! - A command that made the engine panic is recorded, and is not executed again unless an operator removes
+//!   the record.
+//! - An engine whose digest differs from a peer's replays the log into a second replica to find out which is
+//!   right. An engine that is found wrong rebuilds its state under a new process token.
+//! - A new rules version takes effect at its `RulesVersion` command. Earlier frames still produce the same
+//!   events and digests.
 //!
 //! # Decisions
 //!
-//! - An engine that publishes nothing still keeps its latest events: after a lost epoch it is the only one that has them.
-//! - An engine does not answer candidates. One that publishes executes again what the adopted log lacks.
-//! - The thread that receives a frame executes it if the matching thread sleeps. Two threads are for times with work for two.
+//! - A muted engine still retains its latest events. After an epoch change forces the publishing engines to
+//!   rebuild, it may be the only one that can retransmit them.
+//! - Engines take no part in a sequencer's election. Commands that a publishing engine has executed but the
+//!   adopted log lacks are executed again after they are resequenced.
+//! - If the matching thread is asleep, the receiving thread executes a frame itself instead of waking it. The
+//!   second thread pays off only under load.
 
 #![deny(unsafe_code)]
 

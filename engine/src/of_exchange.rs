@@ -1,4 +1,4 @@
-//! The engine with the exchange as its machine.
+//! Entry points and re-exports for an engine whose state machine is the exchange.
 
 pub use crate::node::limits_of;
 pub use crate::snapshot::{Moment, PointInTimeError, PointInTimeReplay, SnapshotWriter, snapshot_file};
@@ -15,18 +15,18 @@ pub use ::exchange::{
 };
 use node::{Service, Started};
 
-/// See [`run_machine`](crate::run_machine).
+/// Runs the exchange's engine in two threads until shutdown.
 ///
 /// # Errors
-/// The same.
+/// See [`run_machine`](crate::run_machine).
 pub fn run(started: &Started) -> anyhow::Result<()> {
     crate::run_machine::<Exchange>(started, limits_of(&started.description))
 }
 
-/// See [`open_machine`](crate::open_machine).
+/// Opens the exchange's engine as a single-threaded service.
 ///
 /// # Errors
-/// The same.
+/// See [`open_machine`](crate::open_machine).
 pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
     crate::open_machine::<Exchange>(started, limits_of(&started.description))
 }

@@ -1,4 +1,4 @@
-//! The earlier names of released items.
+//! Deprecated aliases for public items that have been renamed.
 
 #![allow(missing_docs, reason = "each `deprecated` note names the item to use")]
 

@@ -1,4 +1,4 @@
-//! The engine as a service of its process: its sockets, and its threads.
+//! Runs an engine in a real process: opens its sockets and files, and starts its threads.
 
 use crate::{
     DisputeReplayThread, EngineNode, EnginePorts, EngineSettings, FetchPurpose, ForkSnapshotWriter,
@@ -13,21 +13,21 @@ use bus::Multicast;
 use std::os::fd::RawFd;
 use wire::Nanos;
 
-/// Runs an engine in two threads until its process is asked to stop: one receives, one matches.
+/// Runs an engine with a receiving and a matching thread until shutdown is requested.
 ///
 /// # Errors
-/// It cannot start, or go on.
+/// The engine fails to start or hits a fatal error.
 pub fn run_machine<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result<()> {
     let mut engine = open_node::<M>(started, config)?;
     let ended = run_threads(&mut engine, started);
-    // After an error its state may be anything.
+    // Log the final position and digest only after a clean stop. After an error the state may be corrupt.
     if ended.is_ok() {
         log_end(&engine);
     }
     ended
 }
 
-/// Opens an engine that receives and matches in the thread of its service, which it may share with other nodes.
+/// Opens an engine that receives and matches on a single thread, which it may share with other nodes.
 ///
 /// # Errors
 /// One of its sockets, files or threads cannot be opened.
@@ -89,7 +89,8 @@ fn open_node<M: Machine>(started: &Started, config: M::Config) -> anyhow::Result
     Ok(engine)
 }
 
-/// The receiving thread's duty, which ends both threads once the process was asked to stop and the engine has handed over.
+/// Wraps the receiving thread's duty cycle for graceful shutdown. After a stop request, it stops both threads
+/// once the engine has handed over to its successor.
 struct UntilHandedOver<'a, M: Machine> {
     duty: ReceivingThread<'a, Multicast, M>,
     asked: &'a Shutdown,
@@ -113,7 +114,8 @@ impl<M: Machine> Duty for UntilHandedOver<'_, M> {
     }
 }
 
-/// Receives and matches in a thread each: the matching one has the first core, the receiving one the second.
+/// Runs the matcher on the calling thread and the receiver on a new one. They use the node's first and second
+/// configured core respectively.
 fn run_threads<M: Machine>(engine: &mut EngineNode<Multicast, M>, started: &Started) -> anyhow::Result<()> {
     let Started { node, clock, .. } = started;
     let shutdown = &Shutdown::default();
@@ -143,7 +145,7 @@ fn run_threads<M: Machine>(engine: &mut EngineNode<Multicast, M>, started: &Star
     })
 }
 
-/// `LOCKSTEP_ASTRAY` plants a misreading: `once` or `always`.
+/// Fault injection: setting `LOCKSTEP_ASTRAY` to `once` or `always` makes the engine misread orders.
 #[cfg(lockstep_planted)]
 fn planted_misreading() -> app::PlantedMisreading {
     app::PlantedMisreading::of(&std::env::var("LOCKSTEP_ASTRAY").unwrap_or_default())

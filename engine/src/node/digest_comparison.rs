@@ -1,43 +1,45 @@
-//! Compares the digests that engines report at equal positions, and follows the disputes about them. No I/O.
+//! Detects divergence by comparing this engine's running digest with those that peer engines report for the
+//! same log position. Also tracks the disputes that supervisors open to resolve a mismatch. No I/O.
 
 use cluster::{Dispute, DisputedDigest, Disputes, FencedEngine, NodeHeartbeat, Role};
 use std::collections::BTreeMap;
 use wire::{Digest, Nanos, NodeId, Position, Seq};
 
-/// An engine is gone after this number of missed heartbeats.
+/// A peer engine is presumed dead after this many missed heartbeats.
 const MAX_MISSED_HEARTBEATS: u64 = 8;
 
-/// One engine's comparison with the others.
+/// Compares this engine's digests with those in its peers' heartbeats.
 ///
-/// 1. Call [`DigestComparison::handle_heartbeat`] and [`DigestComparison::handle_disputes`] for received messages.
-/// 2. Call [`DigestComparison::compare`] when this engine may have executed more.
-/// 3. Send the [`DigestComparison::unanswered_differences`] with each heartbeat, and replay the log for the
-///    [`DigestComparison::open_dispute`].
+/// 1. Pass received messages to [`DigestComparison::handle_heartbeat`] and
+///    [`DigestComparison::handle_disputes`].
+/// 2. Call [`DigestComparison::compare`] whenever this engine may have executed more frames.
+/// 3. Send the [`DigestComparison::unanswered_differences`] with each heartbeat, and replay the log if there
+///    is an [`DigestComparison::open_dispute`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct DigestComparison {
     node: NodeId,
     token: u64,
     /// The interval of the engines' heartbeats.
     interval: Nanos,
-    /// When this engine began to compare.
+    /// The time of the first call to `compare`. Peers get one silence timeout from then to show up.
     began_at: Option<Nanos>,
     others: BTreeMap<NodeId, OtherEngine>,
     attested: Position,
     disputes: Disputes,
 }
 
-/// What is known of another engine.
+/// Liveness and comparison state for one peer engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct OtherEngine {
     token: u64,
     heartbeat_at: Nanos,
     ready: bool,
-    /// Its digest at a position that this engine has not reached yet. Later ones do not replace it: an engine that is
-    /// far behind would never reach the newest.
+    /// A digest from the peer, waiting for this engine to reach its position. Newer digests do not replace
+    /// it, because a lagging engine would then never catch up with one to compare.
     pending: Option<(Position, Digest)>,
-    /// The last position at which both engines were equal.
+    /// The last position at which the peer's digest matched ours.
     equal: Option<Position>,
-    /// The position at which they differed.
+    /// An unresolved mismatch with this peer: its position and both digests.
     differs: Option<Dispute>,
 }
 
@@ -46,14 +48,14 @@ impl OtherEngine {
         Self { token, heartbeat_at: Nanos(0), ready: false, pending: None, equal: None, differs: None }
     }
 
-    /// Forgets all comparisons.
+    /// Discards the pending digest and all comparison results.
     fn reset(&mut self) {
         (self.pending, self.equal, self.differs) = (None, None, None);
     }
 }
 
 impl DigestComparison {
-    /// Before the first heartbeat of another engine.
+    /// Creates a comparison that knows no peers yet. `interval` is the engines' heartbeat interval.
     #[must_use]
     pub fn new(node: NodeId, token: u64, interval: Nanos) -> Self {
         Self {
@@ -67,7 +69,7 @@ impl DigestComparison {
         }
     }
 
-    /// Handles the heartbeat of a node.
+    /// Records a peer engine's liveness and digest. Heartbeats from other roles are ignored.
     pub fn handle_heartbeat(&mut self, now: Nanos, from: NodeId, heartbeat: &NodeHeartbeat) {
         if heartbeat.role != Role::Engine || from == self.node {
             return;
@@ -82,7 +84,7 @@ impl DigestComparison {
         }
     }
 
-    /// Handles the disputes that a supervisor reports. Returns false if newer ones are known.
+    /// Stores the dispute state that a supervisor announced. Returns false if the announcement is stale.
     pub fn handle_disputes(&mut self, disputes: &Disputes) -> bool {
         if disputes.rank() < self.disputes.rank() {
             return false;
@@ -93,11 +95,12 @@ impl DigestComparison {
         true
     }
 
-    /// Compares the received digests up to the committed position `here`. `digest` returns this engine's digest
-    /// behind a frame of its present generation. Returns a new difference.
+    /// Checks the peers' pending digests up to the committed position `here`, and returns a newly found
+    /// mismatch. `digest` looks up this engine's digest after a frame executed since the last rebuild.
     ///
-    /// Only positions of one epoch are compared. In an epoch a number has one position, even if an operator has
-    /// discarded the end of an earlier one. Digests of fenced processes are ignored.
+    /// Only positions from the same epoch as `here` are compared. Within an epoch a sequence number
+    /// identifies exactly one frame, whereas a later epoch may reuse it after an operator has accepted data
+    /// loss. Digests from fenced processes are ignored.
     pub fn compare(
         &mut self,
         now: Nanos,
@@ -136,8 +139,9 @@ impl DigestComparison {
         new_difference
     }
 
-    /// The differences to report until the supervisors have answered. There are none while a dispute is open, since
-    /// there is one at a time, and none with processes that are fenced or gone.
+    /// Returns the mismatches that must still be reported to the supervisors. Mismatches with a fenced or
+    /// dead process are dropped. Yields nothing while a dispute is open, because supervisors handle one at a
+    /// time.
     pub fn unanswered_differences(&mut self, now: Nanos) -> impl Iterator<Item = Dispute> {
         let silence_timeout = self.silence_timeout();
         let Self { others, disputes, .. } = self;
@@ -153,40 +157,41 @@ impl DigestComparison {
         others.values().filter_map(move |other| other.differs.filter(|_| !silent))
     }
 
-    /// The open dispute, if this process is in it, with its number.
+    /// Returns the open dispute and its number, if this process is a party to it.
     #[must_use]
     pub fn open_dispute(&self) -> Option<(u64, Dispute)> {
         let open = self.disputes.open.filter(|open| self.own_digest(open).is_some());
         open.map(|open| (self.disputes.number, open))
     }
 
-    /// The digest of this process in a dispute.
+    /// Returns this process's digest in `dispute`, or `None` if it is not a party.
     #[must_use]
     pub fn own_digest(&self, dispute: &Dispute) -> Option<DisputedDigest> {
         dispute.digest_of(self.node, self.token)
     }
 
-    /// The decision by which this process is fenced.
+    /// Returns the supervisors' decision to fence this process, if they have found its state wrong.
     #[must_use]
     pub fn fence(&self) -> Option<FencedEngine> {
         self.disputes.fence_of(self.node, self.token)
     }
 
-    /// Whether this engine is in an open dispute, or has found a difference.
+    /// Whether this engine is a party to an open dispute or has an unresolved digest mismatch.
     #[must_use]
     pub fn is_disputed(&self) -> bool {
         self.open_dispute().is_some() || self.others.values().any(|other| other.differs.is_some())
     }
 
-    /// The last position at which this engine was equal to the other one of a dispute, since its state was last
-    /// rebuilt.
+    /// Returns the last position at which this engine's digest matched that of the other party to `dispute`.
+    /// Matches from before the last state rebuild do not count.
     #[must_use]
     pub fn equal_before(&self, dispute: &Dispute) -> Option<Position> {
         let theirs = dispute.between.iter().find(|digest| digest.engine != self.node)?;
         self.others.get(&theirs.engine).filter(|other| other.token == theirs.token)?.equal
     }
 
-    /// The highest position at which another engine had the same digest, since this engine's state was last rebuilt.
+    /// The highest position at which another engine had the same digest, since this engine's state was last
+    /// rebuilt.
     #[must_use]
     pub fn attested(&self) -> Position {
         self.attested
@@ -204,13 +209,13 @@ impl DigestComparison {
         self.began_at.is_some_and(silent) && self.others.iter().all(absent)
     }
 
-    /// The state is rebuilt: all comparisons are void.
+    /// Discards all comparison results. Call this when the engine rebuilds its state.
     pub fn reset(&mut self) {
         self.attested = Position::GENESIS;
         self.others.values_mut().for_each(OtherEngine::reset);
     }
 
-    /// This engine counts as another process from here on.
+    /// Adopts a new process token after being fenced, and discards all comparison results.
     pub fn restart_as(&mut self, token: u64) {
         self.token = token;
         self.reset();

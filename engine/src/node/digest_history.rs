@@ -1,53 +1,57 @@
-//! The running digests behind the last frames, to compare them with those of other engines.
+//! Retains the running digest after each recent frame, for comparison with other engines.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use wire::{Digest, Seq};
 
-/// A ring of digests by frame number. One thread writes, another one reads. The ring does not know its range: the
-/// writer reports it separately.
+/// A ring buffer of digests indexed by sequence number, with one writer thread and one reader thread. The
+/// ring does not track which slots are valid; the writer publishes that range separately.
 #[derive(Debug)]
 pub(crate) struct DigestHistory {
     slots: Box<[AtomicU64]>,
 }
 
-/// The frames whose digests are held. Later ones may be written meanwhile.
+/// The range of frames whose digests the writer has published. The writer may already be past `last`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DigestRange {
-    /// The first frame of the present generation.
+    /// The first frame with a known digest since the last state rebuild.
     pub first: Seq,
-    /// The last reported frame.
+    /// The last frame that the writer has reported as executed.
     pub last: Seq,
 }
 
-/// The highest number of frames that are executed between two reports of the range.
+/// The maximum number of frames that the writer may execute beyond its published `DigestRange`. Readers
+/// assume that this many of the oldest slots have already been overwritten.
 pub(crate) const MAX_UNREPORTED_FRAMES: u64 = 128;
 
 impl DigestHistory {
-    /// With room for this number of digests, or the next power of two.
+    /// Creates a ring for at least `len` digests. The capacity is rounded up to a power of two.
     pub(crate) fn new(len: usize) -> Self {
         let len = len.next_power_of_two().max(MAX_UNREPORTED_FRAMES as usize * 2); // 128 fits
-        // Every slot is written, so that the kernel maps the memory now.
+        // Write every slot now, so that the page faults happen at startup.
         Self { slots: (0..len).map(|_| AtomicU64::new(0)).collect() }
     }
 
-    /// Records the digest behind an executed frame.
+    /// Records the running digest after executing frame `seq`.
     pub(crate) fn set(&self, seq: Seq, digest: Digest) {
         self.slots[self.slot(seq)].store(digest.0, Ordering::Relaxed);
     }
 
-    /// The digest behind a frame, if it is held. `range` returns the range that the writer has reported last, under a
-    /// lock that the writer takes too. The writer begins no generation while this reads.
+    /// Returns the digest after frame `seq`, if the ring still holds it.
+    ///
+    /// `range` must read the writer's latest published range under the lock that the writer uses to publish
+    /// it. The writer must not start a state rebuild during this call.
     pub(crate) fn get(&self, seq: Seq, range: &dyn Fn() -> DigestRange) -> Option<Digest> {
         let DigestRange { first, last } = range();
         if seq < first || seq > last {
             return None;
         }
         let digest = Digest(self.slots[self.slot(seq)].load(Ordering::Relaxed));
-        // The writer may have executed more frames than it has reported, but no more than the limit.
+        // Read the range again, because the writer may have overwritten the slot meanwhile. It is at most
+        // `MAX_UNREPORTED_FRAMES` ahead of what it has published.
         self.is_retained(seq, range().last).then_some(digest)
     }
 
-    /// Copies the digests up to a frame.
+    /// Copies the retained digests up to and including frame `upto`.
     pub(crate) fn copy(&self, upto: Seq, range: &dyn Fn() -> DigestRange) -> RememberedDigests {
         let DigestRange { first, last } = range();
         let end = last.min(upto);
@@ -60,18 +64,20 @@ impl DigestHistory {
         RememberedDigests { first: Seq(oldest.0 + lost as u64), digests, snapshot_digests: Vec::new() }
     }
 
-    /// Whether the digest behind this frame cannot have been overwritten yet.
+    /// Whether the slot of frame `seq` is certainly not yet overwritten, given that the writer has published
+    /// frames up to `last`.
     fn is_retained(&self, seq: Seq, last: Seq) -> bool {
         seq.0 + self.slots.len() as u64 > last.0 + MAX_UNREPORTED_FRAMES
     }
 
     fn slot(&self, seq: Seq) -> usize {
-        // The length is a power of two: what is cut off makes no difference.
+        // The cast may truncate, but the power-of-two mask discards those high bits anyway.
         seq.0 as usize & (self.slots.len() - 1)
     }
 }
 
-/// The digests behind consecutive frames, and behind some earlier snapshot commands.
+/// A copy of an engine's digests: one per frame for a contiguous range, plus those at some earlier snapshot
+/// commands. A dispute replay uses them to locate the divergence.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RememberedDigests {
     first: Seq,
@@ -80,7 +86,7 @@ pub struct RememberedDigests {
 }
 
 impl RememberedDigests {
-    /// The digest behind a frame.
+    /// Returns the running digest after frame `seq`, if it is known.
     #[must_use]
     pub fn at(&self, seq: Seq) -> Option<Digest> {
         let at = seq.0.checked_sub(self.first.0).and_then(|at| usize::try_from(at).ok());
@@ -89,19 +95,19 @@ impl RememberedDigests {
         at.and_then(|at| self.digests.get(at).copied()).or_else(snapshot_digest)
     }
 
-    /// Adds the digests behind earlier snapshot commands.
+    /// Adds the digests recorded at earlier snapshot commands.
     #[must_use]
     pub fn with_landmarks(self, snapshot_digests: impl IntoIterator<Item = (Seq, Digest)>) -> Self {
         Self { snapshot_digests: snapshot_digests.into_iter().collect(), ..self }
     }
 
-    /// The number of consecutive frames.
+    /// The number of digests in the contiguous range. Snapshot digests are not counted.
     #[must_use]
     pub fn len(&self) -> usize {
         self.digests.len()
     }
 
-    /// Whether there are no consecutive frames.
+    /// Whether the contiguous range is empty. Snapshot digests are not counted.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.digests.is_empty()
@@ -109,7 +115,7 @@ impl RememberedDigests {
 }
 
 impl FromIterator<(Seq, Digest)> for RememberedDigests {
-    /// From consecutive frames.
+    /// Collects digests whose sequence numbers must be consecutive.
     fn from_iter<I: IntoIterator<Item = (Seq, Digest)>>(digests: I) -> Self {
         let mut digests = digests.into_iter().peekable();
         let first = digests.peek().map_or(Seq(0), |(seq, _)| *seq);

@@ -1,4 +1,4 @@
-//! Replays the log beside the state of an engine, to find out which of two engines has diverged. No I/O.
+//! Replays the log into a separate replica to find out which of two disagreeing engines has diverged. No I/O.
 
 use super::digest_history::RememberedDigests;
 use super::{FetchStart, Fetched, HistoryRequest, HistorySource};
@@ -17,23 +17,24 @@ pub struct ReplayRequest {
     pub testimony: DisputedDigest,
     /// The disputed position.
     pub at: Position,
-    /// The last position at which both engines were equal, if there was one.
+    /// The last position at which both engines' digests matched, if any.
     pub equal: Option<Position>,
-    /// This engine's digests behind earlier frames.
+    /// This engine's digests after earlier frames, used to locate where it diverged.
     pub kept: RememberedDigests,
     /// The quarantined commands, which no engine executes.
     pub quarantined: Vec<Position>,
 }
 
-/// Replays the log for an engine. No method blocks.
+/// Replays the log to resolve a dispute while the engine keeps running. No method blocks.
 pub trait DisputeReplayer: Debug + Send {
-    /// Begins this replay, and drops an earlier one.
+    /// Starts a replay, cancelling any that is in progress.
     fn begin(&mut self, request: ReplayRequest);
 
-    /// Returns the finding, once. A replay is retried for as long as the log cannot be fetched.
+    /// Returns the result once, when the replay has finished. If the log cannot be fetched, the replay
+    /// retries indefinitely.
     fn poll(&mut self, now: Nanos) -> Option<ReplayFinding>;
 
-    /// Drops the replay.
+    /// Cancels the replay in progress.
     fn give_up(&mut self);
 }
 
@@ -45,7 +46,7 @@ pub enum DisputeReplayError {
     Unreadable {
         /// The last executed position.
         behind: Position,
-        /// What is wrong with it.
+        /// The decoding error.
         reason: FrameError,
     },
     /// A frame of the log cannot be executed.
@@ -54,12 +55,12 @@ pub enum DisputeReplayError {
     /// A command made the replay panic, and is not quarantined.
     #[error("the command at {at} made the replay panic: {words}")]
     Panicked {
-        /// Its position.
+        /// The command's position.
         at: Position,
         /// The panic message.
         words: String,
     },
-    /// The log has another position where the disputed one was expected.
+    /// The log holds a different frame at the disputed sequence number.
     #[error("the log has {found} where two engines differ at {expected}")]
     OtherHistory {
         /// The disputed position.
@@ -67,19 +68,19 @@ pub enum DisputeReplayError {
         /// The position in the log.
         found: Position,
     },
-    /// A limit is too high.
+    /// The replica cannot be created because a configured limit is too high.
     #[error("{0}")]
     Limits(String),
 }
 
-/// The state of a replay.
+/// The outcome of one call to [`DisputeReplay::advance`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplayStep {
     /// The next frames are being fetched.
     Waits,
     /// There are more frames to execute.
     Works,
-    /// The log ends before the disputed position. It has to be requested again after a pause.
+    /// The fetched log ended before the disputed position. The caller should retry after a delay.
     Ended,
     /// The disputed position is reached.
     Found(ReplayFinding),
@@ -90,22 +91,22 @@ pub enum ReplayStep {
 pub struct DisputeReplay<M: Machine> {
     request: ReplayRequest,
     config: M::Config,
-    /// `None` before the first frame.
+    /// The replayed state; `None` until a snapshot or the first frame arrives.
     replica: Option<Box<Replica<M>>>,
-    /// The snapshot that it began with.
+    /// The sequence number of the snapshot that the replay started from, or 0 if it used none.
     snapshot: Seq,
-    /// The last requested position; `None`: none is requested.
+    /// The end of the outstanding history request, if there is one.
     end: Option<Position>,
-    /// Whether the replay begins with the first frame. It does if a snapshot differs from what this engine had at
-    /// that position, since the snapshot may be the wrong one.
+    /// Whether to ignore snapshots and replay from frame 1. Set when a snapshot's digest differs from this
+    /// engine's at the same position, because the snapshot itself may be wrong.
     without_snapshot: bool,
-    /// The last frame behind which the engine had the same digest.
+    /// The last frame after which the replay's digest matched the engine's.
     equal: Seq,
     differs: Option<DivergencePoint>,
 }
 
 impl<M: Machine> DisputeReplay<M> {
-    /// Before the first frame, with which the machine is created.
+    /// Prepares a replay. The machine is not allocated until a snapshot or the first frame arrives.
     #[must_use]
     pub fn new(request: ReplayRequest, config: M::Config) -> Self {
         Self {
@@ -120,7 +121,7 @@ impl<M: Machine> DisputeReplay<M> {
         }
     }
 
-    /// The dispute that it investigates.
+    /// The dispute that this replay investigates.
     #[must_use]
     pub fn request(&self) -> &ReplayRequest {
         &self.request
@@ -139,8 +140,8 @@ impl<M: Machine> DisputeReplay<M> {
         self.replica.as_ref().map_or(Position::GENESIS, |replica| replica.position())
     }
 
-    /// Executes at most `frames` frames of `history`, which nothing else may use meanwhile. After
-    /// [`ReplayStep::Ended`] it continues where it was; after an error it begins again.
+    /// Executes at most `frames` frames from `history`, which must be dedicated to this replay. After
+    /// [`ReplayStep::Ended`], the next call resumes at the same position. After an error, it starts over.
     pub fn advance(
         &mut self,
         history: &mut dyn HistorySource<Replica<M>>,
@@ -203,8 +204,9 @@ impl<M: Machine> DisputeReplay<M> {
         Ok(ReplayStep::Works)
     }
 
-    /// Requests the next frames. A replay begins with the newest snapshot from before the engines differed, or with
-    /// the newest of all if they were never equal.
+    /// Requests more history and returns the position at which the request ends. A new replay starts from the
+    /// newest snapshot up to the engines' last matching position, or up to the disputed position if they
+    /// never matched.
     fn request_frames(&mut self, history: &mut dyn HistorySource<Replica<M>>) -> Position {
         let ReplayRequest { at, equal, .. } = self.request;
         let here = self.position();
@@ -238,14 +240,15 @@ impl<M: Machine> DisputeReplay<M> {
         Ok(())
     }
 
-    /// Compares the digest of the replay with that of the engine.
+    /// Compares the replay's digest with the engine's at the same position, and records the first mismatch.
     fn compare(&mut self) {
         let Some(replica) = self.replica.as_ref().filter(|_| self.differs.is_none()) else { return };
         let (at, digest) = (replica.position(), replica.digest());
         match self.request.kept.at(at.seq) {
             None => {}
             Some(own) if own == digest => self.equal = at.seq,
-            // Before the first frame all engines are equal.
+            // The previous frame matched, so the divergence starts exactly here. This also holds for frame 1,
+            // because all engines start out equal.
             Some(_) if self.equal.next() == at.seq => self.differs = Some(DivergencePoint::From(at)),
             Some(_) => self.differs = Some(DivergencePoint::Before(at)),
         }
@@ -257,7 +260,8 @@ impl<M: Machine> DisputeReplay<M> {
         let differs = if replayed == testimony.digest {
             DivergencePoint::Nowhere
         } else {
-            // The engine may have rebuilt its state since it reported the digest.
+            // The retained digests may show no mismatch if the engine has rebuilt its state since it reported
+            // the disputed digest.
             self.differs.unwrap_or(DivergencePoint::Before(*at))
         };
         ReplayFinding { number: *number, token: testimony.token, from: self.snapshot, replayed, differs }

@@ -1,4 +1,5 @@
-//! Replays the log for disputes: in a thread of its own, or a part whenever it is polled.
+//! Drivers for dispute replays: one runs in a background thread, the other advances inline each time it is
+//! polled.
 
 use super::HistorySource;
 use super::dispute_replay::{DisputeReplay, DisputeReplayer, ReplayRequest, ReplayStep};
@@ -11,11 +12,11 @@ use wire::{Nanos, Position};
 
 /// The number of frames that are executed between two checks for a new request.
 const FRAMES_PER_CHECK: usize = 4_096;
-/// The interval in which pending history is polled.
+/// How often to poll while waiting for history to arrive.
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
 /// The time before the log is requested again after a failure.
 const RETRY_DELAY: Nanos = Nanos::SECOND;
-/// The interval in which the progress is logged.
+/// How often to log the replay's progress.
 const PROGRESS_INTERVAL: Nanos = Nanos::SECOND;
 
 /// A thread that replays the log. It sleeps and holds no state between requests.
@@ -27,7 +28,8 @@ pub struct DisputeReplayThread {
 }
 
 impl DisputeReplayThread {
-    /// Starts the thread, which opens a source of history for each request. It ends when this is dropped.
+    /// Starts the thread, which calls `open` to get a history source for each request. The thread exits when
+    /// the returned handle is dropped.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -46,7 +48,7 @@ impl DisputeReplayThread {
 impl DisputeReplayer for DisputeReplayThread {
     fn begin(&mut self, request: ReplayRequest) {
         self.number = request.number;
-        // A thread that has panicked finds nothing.
+        // Sending fails only if the worker has panicked. `poll` then never returns a finding.
         let _ = self.requests.send(Some(request));
     }
 
@@ -60,7 +62,7 @@ impl DisputeReplayer for DisputeReplayThread {
     }
 }
 
-/// The thread's state.
+/// The state of the background replay thread.
 struct ReplayWorker<M: Machine, F> {
     requests: Receiver<Option<ReplayRequest>>,
     found: Sender<ReplayFinding>,
@@ -73,7 +75,7 @@ impl<M: Machine, P: HistorySource<Replica<M>>, F: FnMut() -> std::io::Result<P>>
     fn work(mut self) {
         let _span = tracing::info_span!("inquiry").entered();
         while let Ok(mut next) = self.requests.recv() {
-            // A new request replaces the present one.
+            // A new request preempts the replay in progress.
             while let Some(request) = next.take() {
                 next = match (self.open)() {
                     Ok(history) => self.replay(history, DisputeReplay::new(request, self.config.clone())),
@@ -86,7 +88,7 @@ impl<M: Machine, P: HistorySource<Replica<M>>, F: FnMut() -> std::io::Result<P>>
         }
     }
 
-    /// Replays the log until there is a finding, or until the next message, which it returns.
+    /// Runs a replay until it finishes, is cancelled or is preempted. Returns the preempting request, if any.
     fn replay(&self, mut history: P, mut replay: DisputeReplay<M>) -> Option<ReplayRequest> {
         let mut progress = ProgressLog { logged_at: self.clock.now(), before: replay.position() };
         loop {
@@ -99,7 +101,7 @@ impl<M: Machine, P: HistorySource<Replica<M>>, F: FnMut() -> std::io::Result<P>>
                 Ok(ReplayStep::Works) => {}
                 Ok(ReplayStep::Waits) => std::thread::park_timeout(POLL_INTERVAL),
                 Ok(ReplayStep::Found(finding)) => {
-                    // The engine may have ended.
+                    // Ignore a closed channel: the engine may have shut down.
                     let _ = self.found.send(finding);
                     return None;
                 }
@@ -124,7 +126,8 @@ impl<M: Machine, P: HistorySource<Replica<M>>, F: FnMut() -> std::io::Result<P>>
         }
     }
 
-    /// Waits before a retry. Returns the next message if there is one.
+    /// Sleeps for the retry delay. Returns early with `Some` on a new request (`Some(Some(_))`), or on
+    /// cancellation or shutdown (`Some(None)`).
     fn wait(&self) -> Option<Option<ReplayRequest>> {
         use std::sync::mpsc::RecvTimeoutError;
         match self.requests.recv_timeout(Duration::from_nanos(RETRY_DELAY.0)) {
@@ -169,10 +172,10 @@ impl ProgressLog {
 pub struct InlineDisputeReplay<M: Machine> {
     history: Box<dyn HistorySource<Replica<M>>>,
     config: M::Config,
-    /// The number of frames for each poll.
+    /// The maximum number of frames to execute per poll.
     frames: usize,
     replay: Option<DisputeReplay<M>>,
-    /// When the log is requested again.
+    /// When to retry after a failure.
     retry_at: Nanos,
 }
 
@@ -180,7 +183,7 @@ impl<M: Machine> InlineDisputeReplay<M> {
     /// The time before the log is requested again after a failure.
     const RETRY_DELAY: Nanos = Nanos::from_millis(5);
 
-    /// Replays the frames of `history`, at most `frames` for each poll.
+    /// Creates a replayer that executes at most `frames` frames from `history` per poll.
     #[must_use]
     pub fn new(history: Box<dyn HistorySource<Replica<M>>>, config: M::Config, frames: usize) -> Self {
         Self { history, config, frames, replay: None, retry_at: Nanos(0) }

@@ -1,5 +1,5 @@
-//! Handles differences between the digests of engines: it reports them, has the log replayed beside the state, and
-//! tells the engine to rebuild its state if it was fenced.
+//! Handles digest mismatches between engines. The monitor reports a mismatch to the supervisors, replays the
+//! log once they open a dispute, and tells the engine to rebuild its state if they fence it.
 
 use super::digest_comparison::DigestComparison;
 use super::digest_history::RememberedDigests;
@@ -9,19 +9,19 @@ use app::Machine;
 use cluster::{Dispute, Disputes, FencedEngine, Message, NodeHeartbeat, ReplayFinding};
 use wire::{Nanos, NodeId, Position, Seq};
 
-/// The interval in which a replay is polled.
+/// How often to poll a running replay for its result.
 const POLL_INTERVAL: Nanos = Nanos::from_micros(500);
 
-/// Why an engine stops: it was fenced, has rebuilt its state, and was fenced again.
+/// Fatal error: the engine was fenced for diverging, rebuilt its state, and was fenced again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "this engine was found wrong twice since it was started, in the disputes {first} and {second}: its results differ from a replay \
      of the log, also after a restart. Take this machine out of service, or run the build that the other engines run"
 )]
 pub struct FencedTwice {
-    /// The dispute of the first time.
+    /// The dispute in which the engine was first fenced.
     pub first: u64,
-    /// The dispute of the second time.
+    /// The dispute in which the engine was fenced again.
     pub second: u64,
 }
 
@@ -30,11 +30,12 @@ pub struct FencedTwice {
 pub(super) struct DivergenceMonitor {
     comparison: DigestComparison,
     replayer: Box<dyn DisputeReplayer>,
-    /// The dispute for which the log is or was replayed.
+    /// The open dispute that involves this engine, with its number. Its replay is running or finished.
     dispute: Option<(u64, Dispute)>,
     finding: Option<ReplayFinding>,
     poll_at: Option<Nanos>,
-    /// The dispute in which this engine was fenced since it was started.
+    /// The dispute in which this engine was fenced, if that has happened since startup. A second time is
+    /// fatal.
     fenced: Option<u64>,
 }
 
@@ -52,8 +53,8 @@ impl DivergenceMonitor {
         self.comparison.handle_heartbeat(now, from, heartbeat);
     }
 
-    /// Handles the disputes that a supervisor reports. Returns true if this process is fenced, and must rebuild its
-    /// state.
+    /// Handles the disputes that a supervisor reports. Returns true if this process is fenced, and must
+    /// rebuild its state.
     pub(super) fn handle_disputes(&mut self, disputes: &Disputes) -> Result<bool, FencedTwice> {
         self.comparison.handle_disputes(disputes);
         let Some(fence) = self.comparison.fence() else { return Ok(false) };
@@ -81,7 +82,8 @@ impl DivergenceMonitor {
         );
     }
 
-    /// Compares digests up to a committed position. Returns true if there is a difference to report at once.
+    /// Compares digests up to the committed position `here`. Returns true if a new mismatch must be reported
+    /// immediately.
     pub(super) fn compare(
         &mut self,
         now: Nanos,
@@ -103,8 +105,8 @@ impl DivergenceMonitor {
         difference.is_some()
     }
 
-    /// Has the log replayed if this engine is in the open dispute. Returns true if there is a finding to report at
-    /// once.
+    /// Starts, polls or cancels the replay, depending on whether this engine is a party to an open dispute.
+    /// Returns true if the replay has just produced a finding, which must be reported immediately.
     pub(super) fn replay_dispute(
         &mut self,
         now: Nanos,
@@ -158,13 +160,13 @@ impl DivergenceMonitor {
         });
     }
 
-    /// The messages to send with a heartbeat.
+    /// Returns the unresolved mismatches and the replay's finding, which are repeated with every heartbeat.
     pub(super) fn messages(&mut self, now: Nanos) -> Vec<Message> {
         let differences = self.comparison.unanswered_differences(now).map(Message::EnginesDiffer);
         differences.chain(self.finding.map(Message::DisputeFinding)).collect()
     }
 
-    /// Up to which position another engine had the same digest.
+    /// Reports how far a peer engine has confirmed this engine's digest.
     pub(super) fn attested(&self, now: Nanos) -> DigestAgreement {
         if self.comparison.is_disputed() {
             DigestAgreement::Disputed
@@ -175,17 +177,17 @@ impl DivergenceMonitor {
         }
     }
 
-    /// The state is rebuilt: all comparisons are void.
+    /// Discards all comparison results. Call this when the engine rebuilds its state.
     pub(super) fn reset(&mut self) {
         self.comparison.reset();
     }
 
-    /// This engine counts as another process from here on.
+    /// Adopts a new process token after being fenced.
     pub(super) fn restart_as(&mut self, token: u64) {
         self.comparison.restart_as(token);
     }
 
-    /// When the replay is polled again.
+    /// When the running replay must next be polled.
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
         self.poll_at
     }

@@ -1,25 +1,35 @@
-//! Whether this engine is hot, whether it is ready to be, and when it takes over. No I/O.
+//! Engine failover: tracks which engine is hot (the primary), whether this engine has caught up enough to be
+//! hot, and when it should take over. No I/O.
+//!
+//! The engine with the highest term is hot. If its heartbeats stop, its designated successor claims the next
+//! term without a vote. This is safe because engines are deterministic and receivers deduplicate events by
+//! number. The timeout can therefore be short; it backs off after false takeovers, in which the replaced
+//! engine turns out to be alive. A successor that cannot hear the leading sequencer either assumes that it is
+//! partitioned, and does not take over.
 
 use cluster::{HotEngine, NodeHeartbeat, SuspicionTimeout};
 use wire::{EngineHeartbeat, Epoch, Nanos, NodeId, Outbound, Seq, Term};
 
-/// An engine becomes ready when it is at most this number of frames behind the cluster.
+/// An engine becomes ready when it lags the cluster by at most this many frames.
 const MAX_LAG_TO_BECOME_READY: u64 = 4_096;
-/// A ready engine stays ready up to this lag. The distance between the two limits keeps a burst from changing
-/// engines.
+/// A ready engine stays ready until it lags by more than this many frames. The hysteresis keeps a burst from
+/// triggering a failover.
 const MAX_LAG_WHILE_READY: u64 = 32_768;
 
 const _: () = assert!(MAX_LAG_TO_BECOME_READY < MAX_LAG_WHILE_READY);
 
-/// The longest silence before a takeover, after repeated takeovers from living engines, where clients wait for it.
+/// Caps the backoff of the takeover timeout when the successor is muted, because clients then receive nothing
+/// until it takes over.
 pub(crate) const MAX_TAKEOVER_TIMEOUT: Nanos = Nanos::from_millis(200);
 
-/// The silence that an engine takes for a failure.
+/// The heartbeat timeouts of an engine's failure detector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FailoverTimeouts {
-    /// Of the hot engine: its successor takes over. After repeated false takeovers it waits longer.
+    /// The successor takes over after the hot engine has been silent this long. The timeout backs off after
+    /// repeated false takeovers.
     pub takeover: Nanos,
-    /// Of the leading sequencer: this engine is itself cut off, and does not take over.
+    /// If the leading sequencer is silent this long, the engine assumes that it is partitioned and does not
+    /// take over.
     pub leader: Nanos,
 }
 
@@ -35,15 +45,15 @@ struct LastHeartbeat {
 struct ReplacedProcess {
     engine: NodeId,
     token: u64,
-    /// The term of the other engine.
+    /// The term in which the other engine took over.
     term: Term,
 }
 
-/// One engine's part in the failover between engines.
+/// One engine's failover state machine.
 ///
-/// A successor takes over without a vote. Engines are identical, their events have the same numbers, and receivers
-/// accept each number once. Two engines that publish at the same time only waste datagrams, and the one with the
-/// lower term stops when it receives a message of the other.
+/// A successor takes over without a vote. This is safe because all engines produce identical, identically
+/// numbered events, and receivers deduplicate them. Two hot engines only waste bandwidth, and the one with
+/// the lower term steps down when it hears from the other.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FailoverState {
     node: NodeId,
@@ -51,29 +61,32 @@ pub struct FailoverState {
     timeouts: FailoverTimeouts,
     /// The hot engine of the highest known term.
     hot: Option<HotEngine>,
-    /// Its last heartbeat.
+    /// The last heartbeat received from the hot engine.
     last_heartbeat: Option<LastHeartbeat>,
     /// Time of the last heartbeat of the leading sequencer.
     leader_heartbeat_at: Nanos,
-    /// When those heartbeats came again after this engine had been cut off.
+    /// When the leading sequencer's heartbeats resumed after timing out. The takeover timeout restarts at
+    /// this time.
     reconnected_at: Nanos,
-    /// The process that was replaced last, until it is known to be alive.
+    /// The process replaced by the latest takeover. If it turns out to be alive, the takeover counts as false
+    /// and this field is cleared.
     replaced: Option<ReplacedProcess>,
-    /// The silence after which the successor takes over.
+    /// The adaptive timeout after which the successor takes over from a silent hot engine.
     takeover: SuspicionTimeout,
-    /// The number of takeovers from living engines.
+    /// The number of takeovers in which the replaced engine turned out to be alive.
     false_takeovers: u64,
     /// Time of the last check whether this engine must take over.
     checked_at: Nanos,
     ready: bool,
-    /// Whether it cannot execute the log because of a quarantined or panicking command.
+    /// Whether execution cannot proceed, for example because of a poison command. A blocked engine is not
+    /// ready.
     is_blocked: bool,
-    /// It becomes ready only after it has executed this frame.
+    /// The frame that the engine must execute before it can become ready.
     ready_after: Seq,
 }
 
 impl FailoverState {
-    /// A warm engine that is not ready.
+    /// Creates the initial state: warm and not ready.
     #[must_use]
     pub fn new(node: NodeId, token: u64, timeouts: FailoverTimeouts) -> Self {
         Self {
@@ -94,7 +107,7 @@ impl FailoverState {
         }
     }
 
-    /// Lets the timeout grow to so many times the configured one after needless takeovers.
+    /// Lets the takeover timeout grow to `factor` times its configured value after false takeovers.
     #[must_use]
     pub fn with_backoff(self, factor: u32) -> Self {
         let shortest = self.timeouts.takeover;
@@ -102,8 +115,8 @@ impl FailoverState {
         Self { takeover: SuspicionTimeout::new(shortest, longest), ..self }
     }
 
-    /// Handles the message of a supervisor, or of an engine that has taken over, that names the hot engine. Returns
-    /// true if another engine or process is hot than before, or in a later term.
+    /// Handles an announcement of the hot engine, sent by a supervisor or by an engine that has taken over.
+    /// Returns true if its (term, engine) rank is higher than any seen before.
     pub fn handle_hot_engine(&mut self, now: Nanos, hot: HotEngine) -> bool {
         let known = self.hot;
         if known.is_some_and(|known| hot.rank() < known.rank()) {
@@ -114,7 +127,8 @@ impl FailoverState {
             self.last_heartbeat =
                 self.last_heartbeat.filter(|last| (last.heartbeat.term, last.heartbeat.engine) == hot.rank());
         }
-        // Only supervisors name a snapshot writer. Their successor replaces the one that the hot engine has named.
+        // Within a term, the supervisors' choice of successor overrides the hot engine's own. Their
+        // announcements are recognisable because only they name a snapshot writer.
         let was_self_named =
             known.is_some_and(|known| known.successor.is_none() && known.snapshot_writer.is_none());
         if is_new || hot.snapshot_writer.is_some() || was_self_named {
@@ -126,13 +140,15 @@ impl FailoverState {
         is_new
     }
 
-    /// Records a change of the hot engine. After a takeover the former process may be alive. If it is this very
-    /// process, it is.
+    /// Remembers which process a takeover replaced, so that a false takeover can be detected. If this process
+    /// was the one replaced, the takeover is counted as false immediately.
     fn record_change(&mut self, now: Nanos, before: HotEngine, hot: HotEngine) {
-        // An engine that takes over is alive, even if it had been replaced itself.
+        // The new hot engine is evidently alive. If the previous takeover replaced it, that takeover was
+        // false.
         self.check_takeover(now, hot.engine, hot.token, hot.term);
         let HotEngine { engine, token, .. } = before;
-        // A change by the supervisors, which name a snapshot writer too, can have other reasons than silence.
+        // Do not count changes made by the supervisors (which name a snapshot writer): they may replace a
+        // live engine on purpose.
         let taken_over = hot.snapshot_writer.is_none() && (engine, token) != (hot.engine, hot.token);
         self.replaced = taken_over.then_some(ReplacedProcess { engine, token, term: hot.term });
         if (engine, token) == (self.node, self.token) {
@@ -140,12 +156,14 @@ impl FailoverState {
         }
     }
 
-    /// Handles a heartbeat of another engine. If that engine was replaced and knows it, the takeover was false.
+    /// Checks a peer's heartbeat for evidence of a false takeover: the replaced engine is alive and has seen
+    /// the new term.
     pub fn handle_heartbeat(&mut self, now: Nanos, from: NodeId, heartbeat: &NodeHeartbeat) {
         self.check_takeover(now, from, heartbeat.token, heartbeat.term);
     }
 
-    /// This process is alive and knows this term. If it was replaced, the takeover was false.
+    /// Counts a false takeover and backs off the timeout if the given process, seen alive in `term`, is the
+    /// one that was last replaced.
     fn check_takeover(&mut self, now: Nanos, engine: NodeId, token: u64, term: Term) {
         let was_false = self.replaced.take_if(|replaced| {
             (replaced.engine, replaced.token) == (engine, token) && term >= replaced.term
@@ -156,19 +174,19 @@ impl FailoverState {
         }
     }
 
-    /// The number of takeovers from living engines, as far as this engine knows.
+    /// The number of takeovers in which this engine saw that the replaced engine was still alive.
     #[must_use]
     pub fn false_takeovers(&self) -> u64 {
         self.false_takeovers
     }
 
-    /// The silence after which a successor takes over, if it begins now.
+    /// Returns the takeover timeout, including backoff, for a silence that starts at `now`.
     #[must_use]
     pub fn takeover_after(&self, now: Nanos) -> Nanos {
         self.takeover.at(now)
     }
 
-    /// Handles a heartbeat of the hot engine. Returns true if it reveals that another engine is hot.
+    /// Handles a heartbeat from the hot engine. Returns true if it reveals a new hot engine or term.
     pub fn handle_hot_heartbeat(&mut self, now: Nanos, heartbeat: EngineHeartbeat) -> bool {
         let EngineHeartbeat { term, engine, token, .. } = heartbeat;
         let is_new = self.handle_hot_engine(
@@ -183,16 +201,18 @@ impl FailoverState {
 
     /// Handles a heartbeat of the leading sequencer.
     pub fn handle_leader(&mut self, now: Nanos) {
-        // Whatever has silenced the leader, a stalled host or network, may have silenced the hot engine too. It gets its whole time
-        // again, or the takeover would depend on which of their next heartbeats arrives first.
+        // A host or network stall that silenced the sequencer may have silenced the hot engine too. Restart
+        // the takeover timeout; otherwise a takeover would depend on whose heartbeat arrives first after the
+        // stall.
         if now.since(self.leader_heartbeat_at) > self.timeouts.leader {
             self.reconnected_at = now;
         }
         self.leader_heartbeat_at = now;
     }
 
-    /// When this engine takes over unless it receives another heartbeat of the hot one. `None` if it is not the
-    /// successor, is not ready, has received no heartbeat of this term, or is cut off itself.
+    /// Returns the time at which this engine takes over unless the hot engine sends another heartbeat.
+    /// Returns `None` if this engine is not the successor, is not ready, has seen no heartbeat in this term,
+    /// or is partitioned from the sequencer.
     #[must_use]
     pub fn takeover_at(&self) -> Option<Nanos> {
         let last = self.last_heartbeat.filter(|_| self.ready && !self.is_hot())?;
@@ -201,15 +221,15 @@ impl FailoverState {
         (self.is_successor() && !cut_off).then(|| silent_since.saturating_add(self.takeover.at(last.at)))
     }
 
-    /// Takes over if it is time to, and returns the new hot engine. All messages received by `now` must have been
-    /// handled.
+    /// Takes over if the hot engine has timed out, and returns the announcement to broadcast. The caller must
+    /// first handle all messages received by `now`, so that no heartbeat is overlooked.
     pub fn poll_takeover(&mut self, now: Nanos) -> Option<HotEngine> {
         self.checked_at = now;
         if self.takeover_at().is_none_or(|takeover_at| now < takeover_at) {
             return None;
         }
         let term = Term(self.term().0 + 1);
-        // If the former engine is alive after all, it is the successor until the supervisors name one.
+        // The replaced engine may still be alive, so name it as successor until the supervisors choose one.
         let before = self.hot;
         let successor = before.map(|before| before.engine);
         let hot = HotEngine { term, engine: self.node, token: self.token, successor, snapshot_writer: None };
@@ -220,8 +240,9 @@ impl FailoverState {
         Some(hot)
     }
 
-    /// The first event that the former hot engine had not published by its last heartbeat, if that was in this epoch.
-    /// Receivers have all earlier events, or request them.
+    /// Returns the next event number from the previous hot engine's last heartbeat, if that heartbeat was
+    /// sent in `epoch`. Publishing can resume there: receivers already have the earlier events or will
+    /// request them.
     #[must_use]
     pub fn published_before(&self, epoch: Epoch) -> Option<Outbound> {
         self.last_heartbeat.filter(|last| last.heartbeat.epoch == epoch).map(|last| last.heartbeat.next)
@@ -233,30 +254,32 @@ impl FailoverState {
         self.hot.is_some_and(|hot| hot.snapshot_writer == Some(self.node))
     }
 
-    /// The message that this engine is hot, for nodes that may have missed it.
+    /// Returns this engine's announcement if it is hot. The announcement is repeated for nodes that missed
+    /// it.
     #[must_use]
     pub fn claim(&self) -> Option<HotEngine> {
         self.hot.filter(|_| self.is_hot())
     }
 
-    /// The token of the process that this engine counts as.
+    /// The token that currently identifies this process to the cluster.
     #[must_use]
     pub fn token(&self) -> u64 {
         self.token
     }
 
-    /// This engine counts as another process from here on, which is not hot before it is named.
+    /// Adopts a new process token after being fenced. The engine is then not hot until a new term names that
+    /// token.
     pub fn restart_as(&mut self, token: u64) {
         self.token = token;
     }
 
-    /// Whether this process is the hot one of the highest known term.
+    /// Whether this process is the hot engine in the highest known term.
     #[must_use]
     pub fn is_hot(&self) -> bool {
         self.hot.is_some_and(|hot| (hot.engine, hot.token) == (self.node, self.token))
     }
 
-    /// Whether this engine is the one that takes over from the hot one.
+    /// Whether this engine is designated to take over if the hot engine fails.
     #[must_use]
     pub fn is_successor(&self) -> bool {
         self.hot.is_some_and(|hot| hot.successor == Some(self.node))
@@ -274,28 +297,30 @@ impl FailoverState {
         self.hot
     }
 
-    /// Follows a new epoch. The cluster is known to have reached this frame.
+    /// Handles the start of a new epoch. An engine that is not ready must execute up to `known`, the last
+    /// frame known to be in the cluster's log, before it becomes ready.
     pub fn handle_epoch(&mut self, known: Seq) {
-        // The former leader has not come back, so a hot engine that fell silent with it has failed.
+        // The previous sequencer was replaced rather than resuming after a stall. A hot engine that fell
+        // silent with it is presumed dead too, so do not restart the takeover timeout.
         self.reconnected_at = Nanos(0);
         if !self.ready {
             self.ready_after = known;
         }
     }
 
-    /// The state is rebuilt. This engine is ready again after it has executed this frame.
+    /// Marks the engine as not ready during a state rebuild, until it has executed frame `known`.
     pub fn reset(&mut self, known: Seq) {
         (self.ready, self.ready_after) = (false, known);
     }
 
-    /// Sets whether it cannot execute the log, because of a quarantined or panicking command or because no log has the
-    /// next frame. It is then not ready from the next progress on.
+    /// Sets whether execution is blocked by the quarantine filter or because no logger has the next frame. A
+    /// blocked engine becomes not ready at the next `handle_progress`.
     pub fn set_blocked(&mut self, is_blocked: bool) {
         self.is_blocked = is_blocked;
     }
 
-    /// Updates the readiness from the last executed frame and the last known one of the cluster. Returns true if it
-    /// has changed.
+    /// Updates readiness from the lag between `applied`, the last executed frame, and `known`, the last frame
+    /// known to be in the cluster's log. Returns true if readiness changed.
     pub fn handle_progress(&mut self, applied: Seq, known: Seq) -> bool {
         let bound = if self.ready { MAX_LAG_WHILE_READY } else { MAX_LAG_TO_BECOME_READY };
         let ready =
@@ -306,7 +331,7 @@ impl FailoverState {
         std::mem::replace(&mut self.ready, ready) != ready
     }
 
-    /// Whether it has executed all known frames except the latest ones.
+    /// Whether the engine has caught up enough to take over.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.ready

@@ -1,4 +1,4 @@
-//! Fetches snapshots with the engine's state, and the log, from the loggers over TCP.
+//! Fetches snapshots and log frames from the loggers over TCP.
 
 use super::{HistoryRequest, HistorySource};
 use app::{Machine, Replica};
@@ -9,18 +9,18 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wire::{Outbound, Position, Seq};
 
-/// The time to connect to a logger.
+/// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// A part of the fetched history.
+/// The result of polling a history fetch, such as a snapshot or a frame.
 pub type Fetched<'a, M> = archive::Fetched<'a, Replica<M>>;
 
-/// The purpose of a request.
+/// What the fetched history will be used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FetchPurpose {
-    /// The engine continues behind the fetched history.
+    /// To rebuild the engine's live state.
     Restore,
-    /// The log is executed next to the engine's own state, to find a divergence.
+    /// To replay the log into a separate replica and locate a divergence.
     DisputeReplay,
 }
 
@@ -33,27 +33,27 @@ impl FetchPurpose {
     pub const Inquire: Self = Self::DisputeReplay;
 }
 
-/// The source of history of an engine.
+/// Fetches snapshots and log frames for an engine in a background thread.
 #[derive(Debug)]
 pub struct StateFetcher<M> {
     thread: archive::HistoryFetcher<Replica<M>>,
     refused: Arc<OnceLock<String>>,
 }
 
-/// Loads snapshots with an engine's state.
+/// Finds a usable snapshot, locally or at a logger, and loads it into a replica.
 struct StateLoader<M: Machine> {
     store: SnapshotStore,
     cluster: u64,
     config: M::Config,
-    /// The number of retained snapshots of this engine.
+    /// The number of snapshots to retain in the local store.
     keep: usize,
     purpose: FetchPurpose,
-    /// Why the engine must stop.
+    /// Set to the reason if a snapshot conflicts with the configuration, which is fatal for the engine.
     refused: Arc<OnceLock<String>>,
 }
 
 impl<M: Machine> StateFetcher<M> {
-    /// Starts the thread. It ends when this is dropped.
+    /// Starts the fetcher thread, which exits when the returned handle is dropped.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -95,7 +95,7 @@ impl<M: Machine> HistorySource<Replica<M>> for StateFetcher<M> {
 impl<M: Machine> SnapshotLoader for StateLoader<M> {
     type Snapshot = Replica<M>;
 
-    /// The newest usable snapshot of the history that holds `upto`.
+    /// Loads the newest usable snapshot on the history that leads to `upto`.
     fn load_newest(&mut self, loggers: &[Peer], upto: Position) -> Option<(Position, Replica<M>)> {
         for (seq, from) in self.available_snapshots(loggers, upto.seq) {
             match self.load(loggers, upto, seq, from) {
@@ -114,8 +114,8 @@ impl<M: Machine> SnapshotLoader for StateLoader<M> {
 }
 
 impl<M: Machine> StateLoader<M> {
-    /// The snapshots up to a number and the loggers that have them, the newest first. Local ones come before others of the
-    /// same number.
+    /// Lists the snapshots at or before `upto`, newest first, each with the logger that holds it (`None` if
+    /// local). A local copy sorts before remote copies of the same snapshot.
     fn available_snapshots(&self, loggers: &[Peer], upto: Seq) -> Vec<(Seq, Option<Peer>)> {
         let mut snapshots = Vec::new();
         match self.store.list() {
@@ -158,8 +158,9 @@ impl<M: Machine> StateLoader<M> {
         snapshots::read(snapshot, &self.config, self.cluster).map_err(|unfit| self.reason(&unfit))
     }
 
-    /// Why a snapshot cannot be used. One with other limits stops the engine: with its own limits, the log would have other
-    /// results than those that clients received.
+    /// Describes why a snapshot is unusable. During a restore, a snapshot with different limits also stops
+    /// the engine: replaying the log under this engine's limits would contradict results that clients have
+    /// received.
     fn reason(&self, unfit: &Unusable<M>) -> String {
         if self.purpose == FetchPurpose::Restore && matches!(unfit, Unusable::OtherConfig(_)) {
             let _ = self.refused.set(unfit.to_string());
@@ -168,7 +169,8 @@ impl<M: Machine> StateLoader<M> {
     }
 }
 
-/// Checks that a logger's log holds a snapshot's position. A recovery by an operator may have removed it from the history.
+/// Checks that some logger's log contains the snapshot position `at`. An operator's recovery may have dropped
+/// that position from the history.
 fn check_position(loggers: &[Peer], at: Position, upto: Position) -> Result<(), String> {
     let mut reason = "no logger can check whether its log holds this position".to_owned();
     for logger in loggers {
@@ -182,8 +184,8 @@ fn check_position(loggers: &[Peer], at: Position, upto: Position) -> Result<(), 
     Err(reason)
 }
 
-/// Checks that a logger has all events before this one. An engine that begins behind the snapshot cannot send them again, so
-/// they would be lost.
+/// Checks that some logger has synced all events before `next`. An engine restored from the snapshot cannot
+/// regenerate those events, so they would otherwise be lost.
 fn check_events_before(loggers: &[Peer], next: Outbound) -> Result<(), String> {
     let last_event =
         |logger: &Peer| HistoryClient::connect(*logger, CONNECT_TIMEOUT).ok()?.last_synced_event().ok();

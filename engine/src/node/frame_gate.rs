@@ -1,40 +1,49 @@
-//! Decides which frames of the followed session an engine executes: a warm one only committed frames, a hot one also
-//! uncommitted ones. Frames of two histories are never mixed.
+//! Decides which frames of the sequenced stream the engine may execute. No I/O.
+//!
+//! A muted engine executes only committed frames. A publishing engine ("hot" in this module) also executes
+//! uncommitted frames, up to a limit, so that execution overlaps with replication.
+//!
+//! A new leader may discard uncommitted frames. The gate therefore keeps the positions of speculatively
+//! executed frames and checks them against the new epoch's stream. Matching frames are skipped, and a
+//! mismatch forces a state rebuild. The state thus never mixes frames from two histories.
 
 use cluster::{HistoryMismatch, LeaderHeartbeat};
 use std::collections::VecDeque;
 use wire::{Epoch, Frame, Position, Seq};
 
-/// The decision about the next frame of the session.
+/// What the engine should do with the next frame of the sequenced stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GateDecision {
-    /// Execute it, then call [`FrameGate::handle_taken`].
+    /// Execute the frame, then call [`FrameGate::handle_taken`].
     Execute,
-    /// It was executed before the epoch changed: only call [`FrameGate::handle_taken`].
+    /// The frame was already executed before the epoch changed. Only call [`FrameGate::handle_taken`].
     Skip,
-    /// It cannot be executed yet, and stays in the subscription.
+    /// The frame may not be executed until the commit index advances. Leave it in the subscription.
     Wait,
-    /// The executed frame at this position is void: everything is executed again, from [`FrameGate::restart_at`] on.
+    /// The new epoch has replaced the frame that the engine executed at this position. Rebuild the state,
+    /// starting with [`FrameGate::restart_at`].
     Void(Position),
-    /// It follows no committed frame and none of this session. An operator must find the reason.
+    /// The frame's hash chain does not continue the last verified position. This is fatal, and an operator
+    /// must investigate.
     Diverged(HistoryMismatch),
 }
 
-/// Follows one epoch after the other behind the last committed frame. A hot engine has executed more frames, which an epoch
-/// change can void. So their positions are compared with those of the new session.
+/// Tracks which executed frames are committed and which are still speculative. After an epoch change, it
+/// checks the speculative frames against the new leader's stream, which may have discarded them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FrameGate {
     epoch: Epoch,
-    /// The nonce of its sequencer's process.
+    /// Identifies the sequencer process that leads `epoch`.
     nonce: u64,
-    /// The epoch's parent and the highest committed position that its leader has reported.
+    /// The last position that the epoch adopted from earlier epochs. `committed` below is the highest commit
+    /// position that its leader has reported.
     parent: Position,
     committed: Position,
     /// The last executed position that is known to be committed.
     last_committed: Position,
-    /// The executed positions behind it.
+    /// The positions executed speculatively after `last_committed`, oldest first.
     tail: VecDeque<Position>,
-    /// The number of positions of the tail that are known to belong to the followed session.
+    /// How many leading entries of `tail` are known to be in the current epoch's log.
     compared: usize,
     /// The maximum length of the tail.
     limit: usize,
@@ -42,8 +51,8 @@ pub struct FrameGate {
 }
 
 impl FrameGate {
-    /// The state of a warm engine before the first frame. A hot one executes at most `limit` frames ahead of the known
-    /// commits.
+    /// Creates a gate in warm mode, positioned before the first frame. In hot mode it allows at most `limit`
+    /// uncommitted frames.
     #[must_use]
     pub fn new(limit: usize) -> Self {
         Self {
@@ -59,12 +68,14 @@ impl FrameGate {
         }
     }
 
-    /// Sets whether uncommitted frames are executed. Executed ones are kept.
+    /// Enables or disables speculative execution. Disabling it does not undo frames that were already
+    /// executed.
     pub fn set_hot(&mut self, hot: bool) {
         self.hot = hot;
     }
 
-    /// Handles a leader's heartbeat. For a later epoch, returns the first frame to subscribe to.
+    /// Advances the commit position from a leader's heartbeat. If the heartbeat starts a newer epoch, returns
+    /// the sequence number to subscribe from.
     pub fn handle_leading(&mut self, leading: &LeaderHeartbeat) -> Option<Seq> {
         if leading.epoch < self.epoch || leading.epoch == self.epoch && leading.nonce != self.nonce {
             return None;
@@ -78,15 +89,16 @@ impl FrameGate {
         }
         (self.epoch, self.nonce) = (leading.epoch, leading.nonce);
         (self.parent, self.committed) = (leading.parent, leading.committed);
-        // A position covers all frames before it. If the epoch's parent is in the tail, the frames up to it need not be
-        // received again. The new sequencer may not even have them, and a request to the loggers would begin late.
+        // A position includes the hash chain, so finding the epoch's parent in the tail verifies every frame
+        // up to it. Do not receive those frames again: the new sequencer may not have them, and falling back
+        // to the loggers would add delay.
         self.compared =
             self.tail.iter().position(|position| *position == leading.parent).map_or(0, |at| at + 1);
         self.advance_committed();
         Some(self.next())
     }
 
-    /// The last executed position that is known to belong to the followed session.
+    /// The last executed position that is known to be in the current epoch's log.
     fn verified(&self) -> Position {
         match self.compared {
             0 => self.last_committed,
@@ -94,7 +106,7 @@ impl FrameGate {
         }
     }
 
-    /// Decides about the next frame of the session.
+    /// Decides what to do with the next frame of the stream, without advancing the gate.
     #[must_use]
     pub fn check(&self, frame: &Frame<'_>) -> GateDecision {
         let here = frame.position();
@@ -115,7 +127,7 @@ impl FrameGate {
         }
     }
 
-    /// The last checked frame was executed, now or before.
+    /// Advances past the frame at `here`, after the caller has acted on an `Execute` or `Skip` decision.
     pub fn handle_taken(&mut self, here: Position) {
         if self.tail.is_empty() && here.seq <= self.committed.seq {
             self.last_committed = here;
@@ -128,14 +140,15 @@ impl FrameGate {
         self.advance_committed();
     }
 
-    /// Forgets all executed frames. The state up to the committed position `committed` comes from a snapshot.
+    /// Resets the gate for a state rebuild. `committed` is the position of the restored snapshot, or genesis.
     pub fn restart_at(&mut self, committed: Position) {
         self.last_committed = committed;
         self.tail.clear();
         self.compared = 0;
     }
 
-    /// The next committed frame was fetched from a log and executed.
+    /// Advances past a committed frame that was fetched from a logger instead of the live stream. There must
+    /// be no speculative frames.
     pub fn handle_fetched(&mut self, here: Position) {
         assert!(self.tail.is_empty(), "{here} is fetched while {} frames may be void", self.tail.len());
         assert_eq!(
@@ -159,7 +172,7 @@ impl FrameGate {
         self.committed
     }
 
-    /// Positions of the tail that are committed in the followed session can never be void any more.
+    /// Removes verified positions from the tail once they commit, since no later epoch can discard them.
     fn advance_committed(&mut self) {
         while self.compared > 0
             && let Some(&position) = self.tail.front()
@@ -171,7 +184,7 @@ impl FrameGate {
         }
     }
 
-    /// The followed epoch; 0 before the first.
+    /// The epoch being followed, or 0 before the first leader heartbeat.
     #[must_use]
     pub fn epoch(&self) -> Epoch {
         self.epoch
@@ -195,7 +208,7 @@ impl FrameGate {
         self.tail.len()
     }
 
-    /// The last frame that is known to have been in the cluster's log when the epoch began, or to have been committed since.
+    /// The engine's catch-up target: the later of the epoch's parent and the leader's commit position.
     #[must_use]
     pub fn known_committed(&self) -> Seq {
         self.parent.seq.max(self.committed.seq)

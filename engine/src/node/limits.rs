@@ -1,15 +1,16 @@
-//! Compares this engine's limits with those of the hot engine, while the machine [depends on them](app::Machine::depends_on_config).
-//! With other limits the two would differ as soon as the first one is reached.
+//! Checks that this engine's configured limits match the hot engine's, for as long as the machine [depends on
+//! them](app::Machine::depends_on_config). Engines with different limits would diverge as soon as one of them
+//! hit a limit.
 
 use cluster::{EngineLimits, HotEngine, LimitDifference, Message};
 use node::ConfigurationConflict;
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId};
 
-/// The interval in which an engine sends its limits.
+/// How often an engine broadcasts its limits.
 const SEND_INTERVAL: Nanos = Nanos::SECOND;
 
-/// Why an engine stops: its limits are not those of the hot engine.
+/// Builds the fatal error for limits that differ from the hot engine's.
 fn conflict(hot: NodeId, differences: &[LimitDifference]) -> ConfigurationConflict {
     let differences: Vec<_> = differences.iter().map(ToString::to_string).collect();
     ConfigurationConflict(format!(
@@ -24,7 +25,8 @@ fn conflict(hot: NodeId, differences: &[LimitDifference]) -> ConfigurationConfli
 pub(super) struct LimitsComparison {
     own: EngineLimits,
     others: BTreeMap<NodeId, EngineLimits>,
-    /// The known processes of other engines. One that has just started is sent this engine's limits at once.
+    /// The last process token seen from each peer engine. A new token triggers an immediate broadcast of our
+    /// limits.
     known_processes: BTreeMap<NodeId, u64>,
     next_send_at: Nanos,
 }
@@ -35,12 +37,13 @@ impl LimitsComparison {
         Self { own, others: BTreeMap::new(), known_processes: BTreeMap::new(), next_send_at: Nanos(0) }
     }
 
-    /// This engine counts as another process from here on.
+    /// Adopts a new process token after being fenced.
     pub(super) fn restart_as(&mut self, token: u64) {
         self.own.token = token;
     }
 
-    /// Handles a heartbeat of another engine.
+    /// Handles a peer engine's heartbeat. If its process is new, schedules an immediate broadcast of our
+    /// limits.
     pub(super) fn handle_engine(&mut self, engine: NodeId, token: u64) {
         if self.known_processes.insert(engine, token) != Some(token) {
             self.next_send_at = Nanos(0);
@@ -52,7 +55,7 @@ impl LimitsComparison {
         self.others.insert(engine, limits);
     }
 
-    /// Fails if another engine is hot and has other limits than this one.
+    /// Fails if the hot engine has announced limits that differ from ours.
     pub(super) fn check(&self, hot: &HotEngine) -> Result<(), ConfigurationConflict> {
         let Some(theirs) = self.others.get(&hot.engine).filter(|theirs| theirs.token == hot.token) else {
             return Ok(());
@@ -61,7 +64,7 @@ impl LimitsComparison {
         if differences.is_empty() { Ok(()) } else { Err(conflict(hot.engine, &differences)) }
     }
 
-    /// The message to the other engines, if it is due.
+    /// Returns the message that announces this engine's limits, if a broadcast is due.
     pub(super) fn poll(&mut self, now: Nanos) -> Option<Message> {
         if now < self.next_send_at {
             return None;

@@ -1,4 +1,13 @@
-//! The matching thread: it takes frames from the ring, executes them, and publishes the events.
+//! The matching thread: takes frames from the ring, applies them to the replica, and publishes the resulting
+//! events.
+//!
+//! The receiving thread makes all protocol decisions (what to execute, whether to publish, when to rebuild)
+//! and passes them on as `Instructions`. Each state rebuild starts a new *generation*. Frames in the ring are
+//! tagged with their generation, so frames queued before a rebuild are dropped.
+//!
+//! Events are published only after their command has executed completely, so a panic never exposes a partial
+//! result. A muted engine writes its events to the publication without sending them, which lets it retransmit
+//! them after a takeover.
 
 use super::EngineSettings;
 use super::SnapshotTaker;
@@ -20,19 +29,20 @@ use std::sync::Arc;
 use wire::event::PublishingEngine;
 use wire::{CommandKind, Digest, EngineHeartbeat, Epoch, Frame, Nanos, Outbound, Position, Seq, Term};
 
-/// The number of frames that are executed before their events are sent: enough to fill datagrams, and few enough not
-/// to delay clients.
+/// The maximum number of frames executed before their events are sent. It is large enough to fill datagrams
+/// and small enough not to delay clients.
 const MAX_FRAMES_PER_CYCLE: usize = 128;
 const _: () = assert!(MAX_FRAMES_PER_CYCLE as u64 <= MAX_UNREPORTED_FRAMES);
-/// Beside the present digest, a status has this number of the newest marks,
+/// How many of the newest periodic digest samples (marks) a status report carries in addition to the current
+/// digest.
 const NEWEST_MARKS: usize = 4;
-/// and this number of marks at long intervals, so that statuses of different moments have common positions under
-/// load.
+/// How many widely spaced digest samples a status report carries. Under load, these give reports taken at
+/// different times a common position to compare.
 const SPARSE_MARKS: usize = 2;
-/// The interval of those marks, in frames.
+/// The distance between the widely spaced digest samples in a status report, in frames.
 const SPARSE_MARK_INTERVAL: u64 = 16 * MARK_EVERY;
 
-/// The ports of the matching thread.
+/// The I/O dependencies of the matching thread.
 #[derive(Debug)]
 pub(super) struct MatcherPorts<T: Transport, M: Machine> {
     pub(super) events: T::Publication,
@@ -52,24 +62,26 @@ pub struct MatcherAgent<T: Transport, M: Machine> {
     heartbeats: node::MulticastSender<T::Socket>,
     poison_store: Box<dyn PoisonStore>,
     snapshot_writer: Box<dyn SnapshotTaker<M>>,
-    /// The constant fields of its heartbeats.
+    /// The template for hot-engine heartbeats. Term, epoch and next event number are filled in when sending.
     heartbeat: EngineHeartbeat,
     heartbeat_interval: Nanos,
     next_heartbeat_at: Nanos,
     names: SessionNames,
-    /// The publisher that the events name. Its epoch is that of the events' session, and 0 before the first.
+    /// The publisher identity written into event headers. Its epoch also selects the event stream's session,
+    /// and is 0 until the first epoch starts.
     publisher: PublishingEngine,
     is_muted: bool,
     status_publisher: StatusPublisher<T::Socket>,
     shared: Arc<Shared<M>>,
     instructions: Instructions,
-    /// The version of the last followed instructions.
+    /// The version of the instructions last applied, used to detect changes.
     version: u64,
-    /// The number of rebuilds of the replica.
+    /// Incremented on each rebuild of the replica. Frames from other generations are dropped.
     generation: u32,
-    /// The first frame of this generation with a known digest.
+    /// The first frame with a known digest since the last rebuild.
     first: Seq,
-    /// A planted fault: whether it misreads some orders, and the token of its first process.
+    /// Fault injection: when to misread orders, and the process token at startup (which `Once` is limited
+    /// to).
     #[cfg(lockstep_planted)]
     misreading: (app::PlantedMisreading, u64),
 }
@@ -120,7 +132,7 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         Ok(matcher)
     }
 
-    /// Misreads orders from the beginning, if the settings say so.
+    /// Fault injection: makes a fresh replica misread orders, if the settings ask for it.
     fn plant_misreading(&mut self) {
         #[cfg(lockstep_planted)]
         {
@@ -134,7 +146,7 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         }
     }
 
-    /// Misreads orders until the replica is rebuilt.
+    /// Fault injection: makes the replica misread orders until it is rebuilt.
     #[cfg(lockstep_planted)]
     pub fn misread_orders(&mut self, misreading: app::Misreading) {
         self.replica.machine_mut().misread(misreading);
@@ -152,7 +164,7 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         self.replica.position()
     }
 
-    /// The running digest there.
+    /// The running digest at the last executed position.
     #[must_use]
     pub fn digest(&self) -> Digest {
         self.replica.digest()
@@ -164,7 +176,7 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         !self.is_muted
     }
 
-    /// Follows new instructions of the receiving thread. Returns whether there were any.
+    /// Applies new instructions from the receiving thread. Returns whether there were any.
     fn follow_instructions(&mut self) -> anyhow::Result<bool> {
         let version = self.shared.version();
         if version == self.version {
@@ -204,7 +216,7 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
             None => Replica::empty(&self.config)?,
         };
         self.plant_misreading();
-        // Events belong to the epoch of this position until the next epoch begins.
+        // Publish in the event session of the restored position's epoch until the next `EpochStart`.
         self.publisher.epoch = self.replica.position().epoch;
         let session = self.names.of(StreamKind::Events, self.publisher.epoch);
         self.events.begin_session(session, self.replica.outbound().0);
@@ -214,7 +226,7 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         Ok(())
     }
 
-    /// Executes waiting frames, up to a batch.
+    /// Executes up to `MAX_FRAMES_PER_CYCLE` queued frames and returns how many it took from the ring.
     fn execute(&mut self) -> anyhow::Result<usize> {
         let mut waiting = self.ring.lend();
         let done = self.execute_frames(&mut waiting);
@@ -224,7 +236,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
             self.events.set_rules(self.replica.stream_state().cluster_rules());
             self.report_progress();
         }
-        // An event's number must be that of its datagram, or a repair would send another event.
+        // Event numbers must equal the transport's sequence numbers, or a retransmit request would get the
+        // wrong event.
         assert_eq!(
             self.events.next_number(),
             self.replica.outbound().0,
@@ -243,7 +256,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         for (at, (frame, reception)) in frames.iter().enumerate() {
             to_announce(&frames, at).iter().for_each(|(next, _)| self.replica.announce_decoded(next));
             if reception.generation != self.generation {
-                // Either the frame belongs to a void history, or new instructions came with it.
+                // Either the frame predates a rebuild and must be dropped, or it follows a rebuild that this
+                // thread has not seen yet. The latest instructions tell which.
                 self.follow_instructions()?;
             }
             if reception.generation == self.generation {
@@ -268,8 +282,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         applied.map_err(|words| poison::record_panic(&mut *self.poison_store, frame, words))??;
         self.shared.record_digest(self.replica.position().seq, self.replica.digest());
         if frame.header().kind == CommandKind::EpochStart as u8 {
-            // From here on events are published and repaired in the session of this epoch, whose history includes the
-            // earlier ones.
+            // Switch publishing and retransmission to the new epoch's session. Event numbering continues,
+            // because the new epoch's history includes the earlier events.
             self.publisher.epoch = frame.position().epoch;
             self.events.begin_session(self.names.of(StreamKind::Events, self.publisher.epoch), first_event.0);
         }
@@ -281,8 +295,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         Ok(())
     }
 
-    /// Begins a snapshot behind the present command, if this engine writes them. An engine that still catches up
-    /// writes none.
+    /// Starts a snapshot of the current state if this engine is the designated snapshot writer and has caught
+    /// up.
     fn take_snapshot(&mut self) {
         if !self.instructions.writes_snapshots || !self.shared.report().ready {
             return;
@@ -296,8 +310,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         }
     }
 
-    /// Publishes the written snapshot once its position is committed and another engine has had the same digest
-    /// there.
+    /// Publishes the pending snapshot once its position is committed and a peer engine, if there is one, has
+    /// confirmed the digest. Logs the outcome.
     fn poll_snapshot(&mut self) {
         let Some(at) = self.snapshot_writer.at() else { return };
         let Report { generation, committed, attested, .. } = self.shared.report();
@@ -320,7 +334,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         self.shared.set_progress(Progress { generation, first, applied, rules });
     }
 
-    /// Begins to publish when it is told to and has executed all frames that came before.
+    /// Unmutes the event stream once the receiving thread has asked for it and all frames queued before that
+    /// request have been executed.
     fn start_publishing(&mut self) {
         let Some(after) = self.instructions.publish_after else { return };
         if !self.is_muted || self.ring.popped() < after || self.publisher.epoch == Epoch(0) {
@@ -328,8 +343,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         }
         self.is_muted = false;
         self.events.set_muted(false);
-        // Receivers have the events up to the last heartbeat of the former hot engine, or request them. It may have
-        // published some of the later ones, which are now sent again.
+        // Resend everything after the previous hot engine's last heartbeat, even though some of it may be
+        // duplicates. Receivers already have the earlier events or will request them.
         let published =
             self.instructions.published_before.filter(|(epoch, _)| *epoch == self.publisher.epoch);
         let first = published.map_or(self.replica.outbound(), |(_, next)| next);
@@ -345,8 +360,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         );
     }
 
-    /// Sends the heartbeat of the hot engine. It follows the events, so that it never announces one that was not
-    /// sent.
+    /// Sends the hot engine's heartbeat if it is due. Call this after sending events, so that the heartbeat
+    /// never announces an unsent event.
     fn send_heartbeat(&mut self, now: Nanos) -> anyhow::Result<usize> {
         if self.is_muted || !self.instructions.is_hot || now < self.next_heartbeat_at {
             return Ok(0);
@@ -359,7 +374,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         Ok(1)
     }
 
-    /// The digests of committed positions. Digests that an epoch change can void must not be compared.
+    /// Selects the digest samples for a status report. Only committed positions qualify, because an epoch
+    /// change could discard the others.
     fn marks(&self, committed: Position) -> Vec<PositionDigest> {
         let kept = self.replica.marks().filter(|mark| mark.at.seq <= committed.seq);
         let mut kept: Vec<_> =
@@ -377,12 +393,13 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
             .collect()
     }
 
-    /// Whether frames wait in the ring.
+    /// Whether any frames are queued in the ring.
     pub(super) fn has_waiting_frames(&self) -> bool {
         self.ring.used() > 0
     }
 
-    /// Whether there is work for which a sleeping matching thread would not be woken.
+    /// Whether frames are queued or the event publication has work due. A sleeping matching thread would not
+    /// notice either by itself.
     pub(super) fn has_urgent_work(&self, now: Nanos) -> bool {
         self.has_waiting_frames() || self.events.next_deadline().is_some_and(|deadline| deadline <= now)
     }

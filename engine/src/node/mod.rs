@@ -1,12 +1,14 @@
-//! The engine as a node of the cluster: a receiving and a matching thread, with a ring between them.
+//! The engine as a cluster node: a receiving thread and a matching thread, connected by a ring buffer.
 //!
 //! ```text
 //!   control group ──┐                      ┌── events, status
 //!   sequenced ── ReceiverAgent ── ring ── MatcherAgent
 //! ```
 //!
-//! [`ReceiverAgent`] follows the epochs and tracks which engine is hot. [`MatcherAgent`] holds the replica. The binary drives each in
-//! a thread of its own, see [`SharedMatcher`]. Simulations and tests drive both in one thread, as an [`EngineNode`].
+//! [`ReceiverAgent`] runs the cluster protocol: it follows epochs, decides which frames may execute and
+//! tracks which engine is hot. [`MatcherAgent`] owns the replica, executes those frames in order and
+//! publishes the events. The binary runs each agent in its own thread; see [`SharedMatcher`]. Simulations and
+//! tests run both in one thread, as an [`EngineNode`].
 
 pub mod dispute_replay;
 
@@ -62,55 +64,56 @@ use std::os::fd::RawFd;
 use std::sync::Arc;
 use wire::{Nanos, NodeId};
 
-/// The lowest number of digests that an engine remembers: a quarter of a second at a million frames a second.
+/// The minimum size of the digest history: a quarter of a second at a million frames per second.
 const MIN_REMEMBERED_DIGESTS: usize = 1 << 18;
-/// An engine remembers the digests of at least this number of times the frames that can be uncommitted.
+/// The digest history holds at least this multiple of the maximum number of uncommitted frames.
 const REMEMBERED_UNCOMMITTED_FACTOR: usize = 4;
 
-/// An engine is cut off after this number of missed heartbeats of the leading sequencer.
+/// An engine considers itself partitioned after missing this many heartbeats from the leading sequencer.
 const MAX_MISSED_LEADER_HEARTBEATS: u64 = 8;
 
 /// The settings of an engine.
 #[derive(Clone, Debug)]
 pub struct EngineSettings<C> {
-    /// The node.
+    /// This engine's node id.
     pub node: NodeId,
     /// Distinguishes this process from earlier ones of the node.
     pub token: u64,
-    /// The names of the cluster's sessions.
+    /// The MoldUDP64 session names of the cluster's streams.
     pub names: SessionNames,
-    /// The addresses at which sequencers repair their stream.
+    /// The sequencers' addresses for retransmit requests.
     pub sequencers: BTreeMap<NodeId, SocketAddr>,
-    /// The addresses at which loggers repair the stream.
+    /// The loggers' addresses for retransmit requests.
     pub loggers: Vec<SocketAddr>,
-    /// The cluster, by [`wire::cluster_id`].
+    /// The cluster id, as computed by [`wire::cluster_id`].
     pub cluster: u64,
-    /// The interval of its heartbeats in the control group.
+    /// How often the engine sends a heartbeat to the control group.
     pub heartbeat_interval: Nanos,
-    /// The interval of its heartbeats as the hot engine.
+    /// How often the hot engine sends the heartbeat that its successor monitors.
     pub hot_heartbeat_interval: Nanos,
-    /// The silence that it takes for a failure.
+    /// The timeouts for detecting a silent hot engine or sequencer.
     pub failover_timeouts: FailoverTimeouts,
-    /// A hot engine that stops waits so long to be replaced.
+    /// How long a hot engine that is shutting down waits to be replaced.
     pub hand_over_timeout: Nanos,
-    /// After needless takeovers it waits up to this many times as long.
+    /// The maximum factor by which the takeover timeout grows after false takeovers.
     pub takeover_backoff: u32,
-    /// What it does while another engine is hot.
+    /// Whether the hot engine's successor also publishes events or stays muted.
     pub standby: Standby,
-    /// The highest number of frames that are stamped and not committed.
+    /// The sequencer's limit on frames that are sequenced but not yet committed.
     pub max_uncommitted: usize,
     /// The number of frames that fit into the ring between the two threads.
     pub ring_frames: usize,
-    /// The number of remembered digests, to compare them with those of other engines.
+    /// How many recent digests to retain for comparison with other engines.
     pub remembered_digests: usize,
-    /// The [configuration](Machine::Config) of its machine.
+    /// The state machine's [configuration](Machine::Config).
     pub machine: C,
-    /// A planted fault: whether it misreads some commands.
+    /// Fault injection: whether the engine misreads some commands.
     #[cfg(lockstep_planted)]
     pub misreading: app::PlantedMisreading,
 }
 
-/// A successor that publishes can wait long, since clients get its events meanwhile. They have to wait for a muted one.
+/// Returns the maximum backoff factor for the takeover timeout. It is capped for a muted successor, because
+/// clients receive nothing until the takeover. A successor that already publishes can afford to wait longer.
 fn takeover_backoff(configuration: &Configuration) -> u32 {
     let timing = configuration.timing;
     let most = failover::MAX_TAKEOVER_TIMEOUT.0 / timing.takeover.0.max(1);
@@ -121,7 +124,7 @@ fn takeover_backoff(configuration: &Configuration) -> u32 {
 }
 
 impl<C> EngineSettings<C> {
-    /// The settings of a node in the cluster's configuration.
+    /// Derives the settings for `node` from the cluster's configuration.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64, machine: C) -> Self {
         let address = |node: &NodeEntry| configuration.route(node, node.address);
@@ -153,7 +156,7 @@ impl<C> EngineSettings<C> {
     }
 }
 
-/// The ports of an engine.
+/// The I/O dependencies of an engine, which tests and simulations can replace.
 #[derive(Debug)]
 pub struct EnginePorts<T: Transport, M: Machine> {
     /// The control group.
@@ -162,23 +165,23 @@ pub struct EnginePorts<T: Transport, M: Machine> {
     pub sequenced: T::Subscription,
     /// Receives the hot engine's heartbeats.
     pub heartbeats_in: T::Socket,
-    /// Sends its own heartbeats while it is hot.
+    /// Sends this engine's heartbeats while it is hot.
     pub heartbeats_out: MulticastSender<T::Socket>,
     /// Publishes the events.
     pub events: T::Publication,
-    /// Publishes its status.
+    /// Publishes the engine's status reports.
     pub status_publisher: StatusPublisher<T::Socket>,
-    /// Records the command that makes it panic.
+    /// Records a command that makes the engine panic.
     pub poison_store: Box<dyn PoisonStore>,
     /// Fetches snapshots and the log.
     pub history: Box<dyn HistorySource<Replica<M>>>,
-    /// Writes its snapshots.
+    /// Writes the engine's snapshots.
     pub snapshot_writer: Box<dyn SnapshotTaker<M>>,
-    /// Replays the log if it differs from another engine.
+    /// Replays the log when this engine's digest differs from a peer's.
     pub dispute_replayer: Box<dyn DisputeReplayer>,
 }
 
-/// Both agents of an engine.
+/// An engine's receiving and matching agents, which can run together in one thread.
 #[derive(Debug)]
 pub struct EngineNode<T: Transport, M: Machine> {
     /// The receiving agent.
@@ -188,7 +191,7 @@ pub struct EngineNode<T: Transport, M: Machine> {
 }
 
 impl<T: Transport, M: Machine> EngineNode<T, M> {
-    /// An engine before the first message.
+    /// Creates an engine with an empty state.
     ///
     /// # Errors
     /// See [`Machine::new`].
@@ -228,8 +231,9 @@ impl<T: Transport, M: Machine> EngineNode<T, M> {
     }
 }
 
-/// The other nodes of a shared thread take all frames that have arrived in each cycle. With one batch a cycle the engine would fall ever
-/// further behind them under load. This is twice what a sequencer stamps in a cycle by default.
+/// The maximum number of batches that a single-threaded engine executes per duty cycle. Other nodes on the
+/// same thread drain all available frames in each cycle, so with only one batch the engine would fall ever
+/// further behind under load. The value covers twice what a sequencer produces per cycle by default.
 const MAX_BATCHES_PER_CYCLE: usize = 64;
 
 impl<T: Transport, M: Machine> Duty for EngineNode<T, M> {

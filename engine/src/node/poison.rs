@@ -1,4 +1,5 @@
-//! Records the command that made an engine panic, so that the next process stops before it.
+//! Records a poison command, one that made the engine panic. After a restart, the engine stops before that
+//! command instead of crash-looping.
 
 use std::fmt;
 use std::fs::{self, File};
@@ -11,27 +12,27 @@ use wire::{Chain, CommandKind, Epoch, Frame, Position, Seq};
 /// A command that made an engine panic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PoisonCommand {
-    /// Its position.
+    /// The command's position in the log.
     pub at: Position,
     /// The panic message.
     pub words: String,
-    /// Its frame.
+    /// The encoded frame that carries the command.
     pub frame: Vec<u8>,
 }
 
-/// Keeps the command that made an engine panic for the next process.
+/// Persists the command that made an engine panic across a restart.
 pub trait PoisonStore: fmt::Debug + Send {
     /// The recorded command, unless an operator has removed it.
     fn load(&self) -> Option<PoisonCommand>;
 
-    /// Records a command in place of an earlier one. The next process finds it once this has returned.
+    /// Records a command, replacing any earlier record. The record is durable once this returns.
     fn note(&mut self, command: &PoisonCommand) -> io::Result<()>;
 
-    /// What an operator removes to have the command executed again.
+    /// Describes where the record is stored, so that an operator can remove it to retry the command.
     fn place(&self) -> String;
 }
 
-/// Keeps the command in memory, for tests and simulations. A clone shares it.
+/// An in-memory [`PoisonStore`] for tests and simulations. Clones share the same record.
 #[derive(Clone, Debug, Default)]
 pub struct PoisonInMemory(Arc<Mutex<Option<PoisonCommand>>>);
 
@@ -50,7 +51,7 @@ impl PoisonStore for PoisonInMemory {
     }
 }
 
-/// Why an engine stops: a command made it panic.
+/// Fatal error: a command made the engine panic.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the command at {at} ({kind}) made this engine panic: {words}. It is recorded in {place}: after a restart, this engine stops \
@@ -59,9 +60,9 @@ impl PoisonStore for PoisonInMemory {
     seq = at.seq
 )]
 pub struct Poisoned {
-    /// Its position.
+    /// The command's position in the log.
     pub at: Position,
-    /// Its kind.
+    /// The name of the command's kind.
     pub kind: String,
     /// The panic message.
     pub words: String,
@@ -69,7 +70,7 @@ pub struct Poisoned {
     pub place: String,
 }
 
-/// Records the command that caused a panic, and returns the error that ends the engine.
+/// Records the command that caused a panic, and returns the error that the engine exits with.
 pub(super) fn record_panic(store: &mut dyn PoisonStore, frame: &Frame<'_>, words: String) -> anyhow::Error {
     let at = frame.position();
     let kind = frame.header().kind;
@@ -93,7 +94,7 @@ const MAGIC: &[u8; 8] = b"lkstpois";
 const HEADER_BYTES: usize = 32;
 const HASH_BYTES: usize = 8;
 
-/// Why the record cannot be read.
+/// Why the poison file cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum PoisonFileError {
     /// The file cannot be read.
@@ -101,7 +102,7 @@ pub enum PoisonFileError {
     Io {
         /// The file.
         path: PathBuf,
-        /// The error of the system.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// The file is damaged.
@@ -116,13 +117,13 @@ pub enum PoisonFileError {
     },
 }
 
-/// The record in an engine's data directory.
+/// A [`PoisonStore`] backed by a file in the engine's data directory.
 ///
 /// ```text
 /// "lkstpois" | epoch u32 | sequence u64 | chain u64 | frame length u16 | words length u16 | frame | words | XXH3-64 u64
 /// ```
 ///
-/// Little-endian; the hash covers all bytes before it.
+/// Integers are little-endian, `words` is the panic message, and the hash covers all preceding bytes.
 #[derive(Debug)]
 pub struct PoisonFile {
     path: PathBuf,
@@ -130,7 +131,7 @@ pub struct PoisonFile {
 }
 
 impl PoisonFile {
-    /// Reads the record of an earlier process of this engine.
+    /// Opens the store in `directory` and loads the record left by an earlier run, if any.
     ///
     /// # Errors
     /// See [`PoisonFileError`].

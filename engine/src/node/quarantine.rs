@@ -1,34 +1,35 @@
-//! Decides which commands this engine executes: quarantined ones are left out, and it stops before one that made it
-//! panic.
+//! Filters out poison commands. The engine skips commands that an operator has quarantined, and stops before
+//! a command that made it panic in an earlier run.
 
 use super::poison::{PoisonCommand, PoisonStore};
 use super::ring::Disposition;
 use cluster::{Quarantine, StoppedEngine};
 use wire::{Command, Frame, Nanos, Position, Seq};
 
-/// The interval in which the log says why this engine has stopped.
+/// How often to log why the engine has stopped.
 const LOG_INTERVAL: Nanos = Nanos(3 * Nanos::SECOND.0);
 
 /// The commands that this engine must not execute.
 #[derive(Debug)]
 pub(super) struct QuarantineFilter {
     poison: Option<PoisonCommand>,
-    /// Where that command is recorded.
+    /// Where the poison command is recorded, for log messages.
     place: String,
-    /// The quarantined positions; `None` before the first list of a supervisor.
+    /// The quarantined positions. `None` until a supervisor has sent the list; nothing may execute before
+    /// then.
     quarantined: Option<Vec<Position>>,
-    /// The frames of this generation that were passed to the matching thread: the first and the last number, and the
-    /// positions of those that were left out.
+    /// The state generation that the next two fields describe. `passed` is the inclusive range of frames
+    /// handed to the matching thread, and `skipped` lists those marked as quarantined.
     generation: u32,
     passed: Option<(Seq, Seq)>,
     skipped: Vec<Position>,
-    /// Whether the recorded command is the next frame, so that the engine has stopped.
+    /// Whether the engine has stopped because the next frame is the poison command.
     stopped: bool,
     next_log_at: Nanos,
 }
 
 impl QuarantineFilter {
-    /// Before the first list of a supervisor.
+    /// Loads the poison record. The filter blocks every frame until a supervisor sends the quarantine list.
     pub(super) fn new(store: &dyn PoisonStore) -> Self {
         Self {
             poison: store.load(),
@@ -42,7 +43,8 @@ impl QuarantineFilter {
         }
     }
 
-    /// Decides about the next frame; `None`: it has to wait.
+    /// Decides whether to execute or skip the frame at `at`. Returns `None` if the engine must wait, because
+    /// the quarantine list is unknown or the frame is the poison command.
     pub(super) fn check(&mut self, at: Position) -> Option<Disposition> {
         let quarantined = self.quarantined.as_ref()?;
         if quarantined.contains(&at) {
@@ -53,8 +55,8 @@ impl QuarantineFilter {
         (!self.stopped).then_some(Disposition::Execute)
     }
 
-    /// Handles a frame that was passed to the matching thread. Returns true if it quarantines a frame of this
-    /// generation that was executed: the state must be rebuilt.
+    /// Records that a frame was handed to the matching thread. Returns true if the frame quarantines a
+    /// command that this generation has already executed, in which case the state must be rebuilt.
     pub(super) fn handle_taken(
         &mut self,
         generation: u32,
@@ -73,7 +75,7 @@ impl QuarantineFilter {
             self.skipped.push(at);
         }
         if self.poison.as_ref().is_some_and(|poison| poison.at.seq <= at.seq && poison.at != at) {
-            // The recorded command was left out, or belongs to another history.
+            // The engine is past the poison command: it was either skipped or is not part of this history.
             self.poison = None;
         }
         match frame.command() {
@@ -84,8 +86,8 @@ impl QuarantineFilter {
         }
     }
 
-    /// Handles the list of a supervisor. Returns true if a frame of this generation was executed although it is
-    /// quarantined: the state must be rebuilt.
+    /// Merges a supervisor's quarantine list. Returns true if this generation has already executed a newly
+    /// listed command, in which case the state must be rebuilt.
     pub(super) fn handle_quarantined(&mut self, quarantined: &[Quarantine]) -> bool {
         if self.quarantined.is_none() {
             tracing::info!(quarantined = quarantined.len(), "received the list of quarantined commands");
@@ -104,7 +106,8 @@ impl QuarantineFilter {
         passed && !self.skipped.contains(&position)
     }
 
-    /// Whether this engine cannot execute all frames up to the last one that the cluster is known to have.
+    /// Whether a missing quarantine list or an unquarantined poison command keeps the engine from reaching
+    /// frame `known`.
     pub(super) fn is_blocked(&self, known: Seq) -> bool {
         let listed =
             |at: &Position| self.quarantined.as_ref().is_some_and(|quarantined| quarantined.contains(at));
@@ -117,10 +120,10 @@ impl QuarantineFilter {
         self.quarantined.as_deref().unwrap_or_default()
     }
 
-    /// The message that this engine has stopped, if it has.
+    /// Returns the report for the supervisors if the engine has stopped before a poison command.
     pub(super) fn stop_message(&self, token: u64) -> Option<StoppedEngine> {
         let PoisonCommand { at, words, frame } = self.poison.clone().filter(|_| self.stopped)?;
-        // A report has room for the command, and not for long attachments.
+        // Strip the attachments from an oversized frame so that it fits in the report.
         let frame = match wire::Frame::read(&frame) {
             Ok(long) if frame.len() > wire::MAX_FRAME_LEN => long.without_attachments(),
             _ => frame,
@@ -133,7 +136,7 @@ impl QuarantineFilter {
         self.poison.as_ref().filter(|_| self.stopped).map(|poison| poison.at)
     }
 
-    /// Logs at an interval why this engine does not continue.
+    /// Periodically logs why execution is blocked, if it is.
     pub(super) fn log_stop_reason(&mut self, now: Nanos) {
         if now < self.next_log_at {
             return;

@@ -1,5 +1,14 @@
-//! The receiving thread: it follows the epochs, writes frames into the ring of the matching thread, and tracks which engine
-//! is hot.
+//! The receiving thread: runs the engine's side of the cluster protocol and feeds frames to the matching
+//! thread.
+//!
+//! Each cycle handles control messages, checks whether to take over from the hot engine, and moves frames
+//! from the live stream or a catch-up fetch into the ring. Frames enter the ring in log order, and only when
+//! the `FrameGate` and the quarantine filter allow it. To keep latency low, frames are handed over before any
+//! housekeeping such as digest comparison and heartbeats.
+//!
+//! The state cannot be rolled back. If a new epoch discards executed frames, an executed command is
+//! quarantined, or the engine is fenced, this thread starts a new *generation*: it rebuilds the state from a
+//! snapshot and the log.
 
 mod frames;
 mod reports;
@@ -26,17 +35,18 @@ use std::os::fd::RawFd;
 use std::sync::Arc;
 use wire::{EngineHeartbeat, Nanos, NodeId, Position, Seq};
 
-/// The highest number of frames that the receiving thread executes itself. More would delay the next ones.
+/// The largest batch that the receiving thread executes inline. A larger one would delay receiving the next
+/// frames.
 const MAX_INLINE_FRAMES: u64 = 8;
-/// A log activates its rules with the second frame.
+/// The frame by which a new log has activated its rules version.
 const RULES_ACTIVATED_BY: Seq = Seq(2);
-/// The interval in which the progress of an engine that is not ready is logged.
+/// How often to log progress while the engine catches up.
 const PROGRESS_INTERVAL: Nanos = Nanos::SECOND;
-/// A hot engine executes this number of times the sequencer's limit ahead of the known commits, since it learns of a commit
-/// later than the sequencer.
+/// A publishing engine may speculate up to this multiple of the sequencer's limit on uncommitted frames. It
+/// needs the margin because it learns of commits later than the sequencer does.
 const LOOKAHEAD_FACTOR: usize = 2;
 
-/// The ports of the receiving thread, except the control group.
+/// The I/O dependencies of the receiving thread, apart from the control group.
 #[derive(Debug)]
 pub(super) struct ReceiverPorts<T: Transport, M: Machine> {
     pub(super) sequenced: T::Subscription,
@@ -54,9 +64,9 @@ pub struct ReceiverAgent<T: Transport, M: Machine> {
     sequenced: T::Subscription,
     hot_heartbeats: T::Socket,
     quarantine: QuarantineFilter,
-    /// Decides from where the frames are taken.
+    /// Decides whether frames come from the live stream or are fetched from the loggers.
     catch_up: CatchUp<Replica<M>>,
-    /// The last frame that the leader had stamped when the engine began to follow it.
+    /// The leader's last sequenced frame at the time the engine started following it.
     stamped: Seq,
     ring: RingProducer,
     shared: Arc<Shared<M>>,
@@ -65,18 +75,18 @@ pub struct ReceiverAgent<T: Transport, M: Machine> {
     false_takeovers: FalseTakeovers,
     limits: LimitsComparison,
     divergence: DivergenceMonitor,
-    /// Received messages of the control group.
+    /// A reusable buffer for messages received from the control group.
     inbox: Vec<(NodeId, Message)>,
-    /// The number of rebuilds of the state.
+    /// Incremented on each state rebuild, so that stale frames and reports can be recognised.
     generation: u32,
-    /// The last instructions for the matching thread.
+    /// The instructions most recently sent to the matching thread.
     instructions: Instructions,
-    /// When the full ring is tried again.
+    /// When to retry after finding the ring full.
     retry_at: Option<Nanos>,
     next_heartbeat_at: Nanos,
-    /// The last heartbeat.
+    /// The last heartbeat sent, kept to detect changes that must be announced immediately.
     last_heartbeat: Option<NodeHeartbeat>,
-    /// The last reported position up to which another engine has confirmed the state.
+    /// How far a peer engine has confirmed our digest, as last reported to the matching thread.
     attested: DigestAgreement,
     /// The time of the next progress message while the engine is not ready.
     progress_at: Nanos,
@@ -84,9 +94,9 @@ pub struct ReceiverAgent<T: Transport, M: Machine> {
     applied_before: Seq,
     /// Whether every frame wakes the thread.
     is_woken_by_frames: bool,
-    /// When other work than taking frames is due.
+    /// The next deadline for housekeeping. Until then, a cycle that received only frames returns early.
     due: Nanos,
-    /// Since when its process is about to end.
+    /// When graceful shutdown began, if it has.
     leaving_since: Option<Nanos>,
 }
 
@@ -133,7 +143,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         }
     }
 
-    /// The state of the followed history.
+    /// The gate that tracks the current epoch and which executed frames are committed.
     #[must_use]
     pub fn gate(&self) -> &FrameGate {
         &self.gate
@@ -151,14 +161,15 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         &self.failover
     }
 
-    /// The command at which this engine has stopped after a panic.
+    /// The position of the poison command before which this engine has stopped, if any.
     #[must_use]
     pub fn stopped(&self) -> Option<Position> {
         self.quarantine.stopped()
     }
 
-    /// The process is about to end. A hot engine asks to be replaced, and publishes until it is. Returns true once the process need
-    /// not wait any more: it is replaced, it has no successor, or waiting has taken as long as a failover would.
+    /// Starts or polls a graceful shutdown. A hot engine asks to be replaced and keeps publishing meanwhile.
+    /// Returns true once the process may exit: the engine is no longer hot, has no successor, or has waited a
+    /// full failover timeout.
     pub fn hand_over(&mut self, now: Nanos) -> bool {
         if self.leaving_since.is_none() {
             (self.leaving_since, self.due) = (Some(now), now);
@@ -210,7 +221,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         Ok(work)
     }
 
-    /// Receives the hot engine's heartbeats, and only then checks whether it has failed.
+    /// Takes over if the hot engine has timed out. Drains its heartbeats first, so that an unread heartbeat
+    /// cannot cause a false takeover.
     fn watch_hot_engine(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let was_hot = self.failover.is_hot();
         if self.failover.takeover_at().is_some_and(|takeover_at| now >= takeover_at) {
@@ -269,14 +281,16 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         let sources = sequencer.into_iter().chain(self.settings.loggers.iter().copied()).collect();
         self.sequenced.set_repair_sources(sources);
         self.stamped = leading.last.seq;
-        // A snapshot that is on its way is of the new epoch's history too. It may be large, and is not fetched twice.
+        // Let a fetch in progress finish. Its snapshot is valid in the new epoch too, and may be expensive to
+        // download again.
         if !self.catch_up.is_fetching() {
             self.follow(now);
         }
     }
 
-    /// Whether this engine sends its events, and so executes uncommitted frames. A third one does neither: after a lost epoch its state is
-    /// the only one that is not void.
+    /// Whether this engine should publish events, and therefore execute speculatively. Only the hot engine
+    /// and an undisputed successor in echo mode do. A third engine does not, so its state survives an epoch
+    /// change that forces the other two to rebuild.
     fn sends_events(&self) -> bool {
         let echoes = self.settings.standby == Standby::Echo && self.failover.is_successor();
         self.failover.is_hot() || echoes && !self.divergence.comparison().is_disputed()
@@ -305,7 +319,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         }
     }
 
-    /// This engine was found wrong. It stops sending and rebuilds its state as another process, which is not hot.
+    /// Handles the supervisors' dispute state. If they have fenced this process, the engine stops publishing
+    /// and rebuilds its state under a new process token, which is not hot.
     fn handle_disputes(&mut self, now: Nanos, disputes: &Disputes) -> anyhow::Result<()> {
         if !self.divergence.handle_disputes(disputes)? {
             return Ok(());
@@ -325,7 +340,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         if applied.seq < committed.seq { applied } else { committed }
     }
 
-    /// Compares the digests of other engines with those of this one. Returns true if there is a result to send at once.
+    /// Compares digests with peer engines and drives any dispute replay. Returns true if a mismatch or
+    /// finding must be reported immediately.
     fn compare(&mut self, now: Nanos) -> bool {
         let here = self.last_committed_applied();
         let Self { divergence, quarantine, shared, generation, .. } = self;
@@ -336,14 +352,16 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             })
     }
 
-    /// Whether the limits of this engine are those of its configuration.
+    /// Whether the active rules take the machine's limits from the local configuration rather than from the
+    /// log. False until the rules are known.
     fn is_limited_by_configuration(&self) -> bool {
         let progress = self.shared.progress();
         let known = progress.generation == self.generation && progress.applied.seq >= RULES_ACTIVATED_BY;
         known && M::depends_on_config(progress.rules)
     }
 
-    /// The last position that the matching thread has executed in the present generation.
+    /// The last position that the matching thread has executed, or genesis if it has not yet picked up the
+    /// latest rebuild.
     fn applied(&self) -> Position {
         let progress = self.shared.progress();
         if progress.generation == self.generation { progress.applied } else { Position::GENESIS }
@@ -351,14 +369,14 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
 }
 
 impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
-    /// Reads streams that do not wake this thread.
+    /// Schedules a read of the streams whose wakeups may be disabled.
     fn schedule_reads(&mut self) {
         self.sequenced.schedule_read();
         self.hot_heartbeats.schedule_read();
     }
 
-    /// An engine that publishes is woken by every frame. The others are only woken by the hot one's heartbeats, since they execute only
-    /// committed frames.
+    /// Configures speculation and wakeups for the current role. A publishing engine wakes on every frame. A
+    /// muted engine executes only committed frames, so it wakes on the hot engine's heartbeats instead.
     fn follow_role(&mut self) {
         let sends_events = self.sends_events();
         self.gate.set_hot(sends_events);
@@ -370,7 +388,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         self.hot_heartbeats.set_wakeups(!self.failover.is_hot());
     }
 
-    /// When the next work is due without a message.
+    /// The earliest timer deadline among this thread's components.
     fn deadline(&self) -> Option<Nanos> {
         self.sequenced
             .next_deadline()
@@ -384,7 +402,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             .min()
     }
 
-    /// One duty cycle. `try_match` executes a few received frames in this thread, if it can, and returns whether it has.
+    /// Runs one duty cycle. `try_match` tries to execute a small batch inline on this thread, and returns
+    /// false if the matching thread must be woken instead.
     pub(super) fn cycle(
         &mut self,
         now: Nanos,
@@ -397,11 +416,12 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         self.ring.flush();
         let taken = self.ring.pushed() - pushed;
         let inline = (1..=MAX_INLINE_FRAMES).contains(&taken) && self.is_woken_by_frames;
-        // Clients wait only for the matching thread.
+        // Start execution before the housekeeping below, because only execution adds to client latency.
         if taken > 0 && !(inline && try_match()?) {
             self.ring.wake_matcher();
         }
-        // The matching thread must learn of a rebuild before it receives frames of it.
+        // Fast path: skip housekeeping if only frames arrived. After a rebuild it must run, because the
+        // matching thread has to learn of the new generation before it receives that generation's frames.
         let continues = self.instructions.generation == self.generation && self.retry_at.is_none();
         if messages == 0 && taken > 0 && continues && now < self.due {
             return Ok(received);

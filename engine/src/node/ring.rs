@@ -1,6 +1,8 @@
-//! The way from the receiving to the matching thread: frames in batches, and a wakeup for the sleeping thread.
+//! The single-producer, single-consumer queue that carries frames from the receiving thread to the matching
+//! thread, and wakes the latter if it is asleep.
 //!
-//! It holds up to `rings.engine` frames. While the engine keeps up, the same few batches go back and forth and stay in the caches.
+//! The queue holds up to `rings.engine` frames, in batches. Empty batches return to the producer, so while
+//! the engine keeps up, the same few buffers are reused and stay in the CPU cache.
 
 use mio::Waker;
 use std::collections::VecDeque;
@@ -8,50 +10,52 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use std::sync::{Arc, OnceLock};
 use wire::{MAX_FRAME_LEN, Position};
 
-/// The most frames of a batch.
+/// The maximum number of frames in a batch.
 const BATCH_FRAMES: usize = 256;
-/// The empty batches at the start, and the most that are kept: those of the longest cycle.
+/// `FIRST_BATCHES` empty batches are preallocated. Up to `SPARE_BATCHES` are kept for reuse, enough for the
+/// longest duty cycle.
 const FIRST_BATCHES: usize = 8;
 const SPARE_BATCHES: usize = 32;
 
 /// What the matching thread does with a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disposition {
-    /// Execute it.
+    /// Execute the frame's command.
     Execute,
-    /// Leave its command out: it is quarantined.
+    /// Skip the frame's command because it is quarantined.
     Skip,
 }
 
-/// What the receiving thread knows of a frame.
+/// Metadata that the receiving thread passes along with each frame.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reception {
     /// The engine's generation when the frame was received.
     pub(crate) generation: u32,
     pub(crate) disposition: Disposition,
-    /// The position that it was found to follow; `None` if its chain was not checked.
+    /// The predecessor against which the frame's hash chain was already verified, or `None` if it was not
+    /// checked.
     pub(crate) follows: Option<Position>,
 }
 
-/// Frames, end to end.
+/// A group of frames stored back to back in one buffer.
 #[derive(Debug, Default)]
 struct Batch {
     bytes: Vec<u8>,
-    /// Where each begins and ends.
+    /// Each frame's start and end offset in `bytes`, and its metadata.
     frames: Vec<(usize, usize, Reception)>,
 }
 
-/// What the two ends share beside the batches.
+/// The wakeup state and counters shared by producer and consumer.
 #[derive(Debug, Default)]
 struct Signals {
     asleep: AtomicBool,
     waker: OnceLock<Arc<Waker>>,
-    /// The numbers of frames that were passed on, and taken.
+    /// `flushed` counts the frames made visible to the consumer, and `popped` those it has consumed.
     flushed: AtomicU64,
     popped: AtomicU64,
 }
 
-/// The receiving thread's end.
+/// The receiving thread's end of the ring.
 #[derive(Debug)]
 pub(crate) struct RingProducer {
     open: Batch,
@@ -62,7 +66,7 @@ pub(crate) struct RingProducer {
     pushed: u64,
 }
 
-/// The matching thread's end.
+/// The matching thread's end of the ring.
 #[derive(Debug)]
 pub(crate) struct RingConsumer {
     full: rtrb::Consumer<Batch>,
@@ -72,7 +76,7 @@ pub(crate) struct RingConsumer {
     len: usize,
 }
 
-/// The frames that the matching thread has received and not taken.
+/// Batches that the matching thread has dequeued but not yet fully consumed.
 #[derive(Debug, Default)]
 pub(crate) struct Waiting {
     batches: VecDeque<Batch>,
@@ -84,13 +88,13 @@ pub(crate) struct Waiting {
 struct Cursor {
     batch: usize,
     frame: usize,
-    /// The number of frames before it, since the start.
+    /// The total number of frames consumed since the ring was created.
     count: u64,
 }
 
-/// Creates a ring for this number of frames.
+/// Creates a ring with capacity for `len` frames.
 pub(crate) fn ring(len: usize) -> (RingProducer, RingConsumer) {
-    // Each batch has a frame, so there is always room for it.
+    // Every queued batch holds at least one frame, so a queue of `len` batches cannot overflow.
     let (full_in, full_out) = rtrb::RingBuffer::new(len);
     let (mut empty_in, empty_out) = rtrb::RingBuffer::new(SPARE_BATCHES);
     let batch = || Batch {
@@ -115,7 +119,8 @@ pub(crate) fn ring(len: usize) -> (RingProducer, RingConsumer) {
 }
 
 impl RingProducer {
-    /// Copies a frame into the ring; false if it is full. The matching thread sees it after [`RingProducer::flush`].
+    /// Copies a frame into the ring; false if it is full. The matching thread sees it after
+    /// [`RingProducer::flush`].
     pub(crate) fn push(&mut self, frame: &[u8], reception: Reception) -> bool {
         if self.pushed - self.signals.popped.load(Ordering::Acquire) >= self.len {
             return false;
@@ -130,7 +135,7 @@ impl RingProducer {
         true
     }
 
-    /// Passes on the pushed frames.
+    /// Makes the pushed frames visible to the matching thread.
     pub(crate) fn flush(&mut self) {
         if !self.open.frames.is_empty() {
             let batch = std::mem::replace(&mut self.open, self.empty.pop().unwrap_or_default());
@@ -146,8 +151,8 @@ impl RingProducer {
 
     /// Wakes the matching thread after a batch of frames, or after new instructions.
     pub(crate) fn wake_matcher(&self) {
-        // Both threads have a fence between their write and their read: either the matching thread sees the frame, or
-        // this one sees that it sleeps.
+        // Pairs with the fence in `may_sleep` to prevent a lost wakeup: either the matching thread sees the
+        // new frame, or this thread sees that it is asleep.
         fence(Ordering::SeqCst);
         if self.signals.asleep.load(Ordering::Relaxed)
             && self.signals.asleep.swap(false, Ordering::Relaxed)
@@ -160,7 +165,7 @@ impl RingProducer {
 }
 
 impl Cursor {
-    /// The frame here, if there is one. The cursor moves behind it.
+    /// Returns the frame at the cursor, if any, and moves past it.
     fn advance<'a>(&mut self, batches: &'a VecDeque<Batch>) -> Option<(&'a [u8], &'a Reception)> {
         let batch = batches.get(self.batch)?;
         let (begin, end, reception) = &batch.frames[self.frame];
@@ -173,7 +178,7 @@ impl Cursor {
 }
 
 impl Waiting {
-    /// Takes the next frames, up to so many.
+    /// Consumes up to `most` frames.
     pub(crate) fn take(&mut self, most: usize) -> impl Iterator<Item = (&[u8], &Reception)> {
         let Self { batches, next } = self;
         let batches = &*batches;
@@ -182,7 +187,8 @@ impl Waiting {
 }
 
 impl RingConsumer {
-    /// Lends the waiting frames, until [`RingConsumer::give_back`].
+    /// Moves the queued frames out, so that they can be read without borrowing the ring. Return them with
+    /// [`RingConsumer::give_back`].
     pub(crate) fn lend(&mut self) -> Waiting {
         while let Ok(batch) = self.full.pop() {
             self.waiting.batches.push_back(batch);
@@ -190,13 +196,14 @@ impl RingConsumer {
         std::mem::take(&mut self.waiting)
     }
 
-    /// Makes room where frames were taken.
+    /// Takes back what `lend` returned, releasing the capacity of consumed frames and recycling their
+    /// batches.
     pub(crate) fn give_back(&mut self, mut waiting: Waiting) {
         let done = std::mem::take(&mut waiting.next.batch);
         for mut batch in waiting.batches.drain(..done) {
             batch.bytes.clear();
             batch.frames.clear();
-            // One beyond the spare ones is freed.
+            // If the pool of spare batches is full, drop this one.
             let _ = self.empty.push(batch);
         }
         self.signals.popped.store(waiting.next.count, Ordering::Release);
@@ -208,13 +215,13 @@ impl RingConsumer {
         self.waiting.next.count
     }
 
-    /// Sets how this thread is woken.
+    /// Registers the waker that the producer uses to wake the matching thread.
     pub(crate) fn set_waker(&mut self, waker: Arc<Waker>) {
         let _ = self.signals.waker.set(waker);
     }
 
-    /// Announces that this thread will sleep unless a frame waits. Returns whether it may. New instructions have to
-    /// be checked after this.
+    /// Marks the matching thread as asleep and returns true, unless frames are queued. To avoid a lost
+    /// wakeup, the caller must check for new instructions after this call.
     pub(crate) fn may_sleep(&mut self) -> bool {
         self.signals.asleep.store(true, Ordering::Relaxed);
         fence(Ordering::SeqCst);
@@ -230,7 +237,7 @@ impl RingConsumer {
         (self.signals.flushed.load(Ordering::Acquire) - self.popped()) as usize // at most the length
     }
 
-    /// The number of frames that fit.
+    /// The ring's capacity in frames.
     pub(crate) fn len(&self) -> usize {
         self.len
     }

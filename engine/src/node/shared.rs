@@ -1,4 +1,8 @@
-//! The state that the receiving and the matching thread share beside the ring. Each cell holds the newest value.
+//! State shared between the receiving and matching threads, apart from the frame ring.
+//!
+//! Each cell holds only its latest value, so a slow reader cannot cause a backlog. Instructions, reports and
+//! progress carry a *generation*, which increases with every state rebuild, so that a reader can recognise
+//! stale values.
 
 use super::digest_history::{DigestHistory, DigestRange, RememberedDigests};
 use app::Replica;
@@ -8,27 +12,29 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use wire::{Digest, Epoch, Outbound, Position, Rules, Seq, Term};
 
-/// The instructions of the receiving thread for the matching one. They change seldom.
+/// Instructions from the receiving thread to the matching thread. They change rarely.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Instructions {
-    /// The number of rebuilds of the state. What was executed in an earlier generation is void.
+    /// Incremented to request a state rebuild, which discards everything executed in earlier generations.
     pub generation: u32,
-    /// The token of the process that this engine counts as.
+    /// The token that currently identifies this process to the cluster.
     pub token: u64,
     /// The highest known term.
     pub term: Term,
-    /// Whether this engine is the hot one of that term. With `standby = "echo"` its successor publishes too.
+    /// Whether this engine is hot in `term`. This differs from publishing: with `standby = "echo"`, the
+    /// successor publishes too.
     pub is_hot: bool,
-    /// Publish events in that term after this number of frames was taken from the ring; `None`: publish none.
+    /// Start publishing once this many frames in total have been taken from the ring. `None` mutes the
+    /// engine.
     pub publish_after: Option<u64>,
-    /// The first event that the engine before this one had not published by its last heartbeat, and the epoch of
-    /// that.
+    /// The epoch and next event number from the previous hot engine's last heartbeat. Publishing resumes at
+    /// that event.
     pub published_before: Option<(Epoch, Outbound)>,
     /// Whether this engine writes the snapshots.
     pub writes_snapshots: bool,
 }
 
-/// The receiving thread's part of the status.
+/// The receiving thread's state, which the matching thread needs for status reports and snapshot decisions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Report {
     pub generation: u32,
@@ -37,26 +43,26 @@ pub(crate) struct Report {
     pub attested: DigestAgreement,
     pub epoch: Epoch,
     pub ready: bool,
-    /// The command before which this engine has stopped, since it made the engine panic.
+    /// The position of the poison command before which this engine has stopped, if any.
     pub stopped: Option<Position>,
     pub traffic: Traffic,
     pub lag: u64,
 }
 
-/// Up to which position of this generation another engine had the same digest.
+/// How far a peer engine has confirmed this engine's digest since the last state rebuild.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum DigestAgreement {
-    /// This engine differs from another one, so its state must not be used.
+    /// This engine's digest differs from a peer's, so its state cannot be trusted.
     #[default]
     Disputed,
-    /// Up to this position.
+    /// A peer had the same digest at this position, which confirms everything before it.
     Upto(Position),
-    /// There is no other engine that is ready.
+    /// No other engine is ready, so no confirmation is required.
     NoPeer,
 }
 
 impl DigestAgreement {
-    /// Whether the state behind this frame may be used.
+    /// Whether the state after frame `seq` is trusted enough to be published as a snapshot.
     pub(crate) fn covers(self, seq: Seq) -> bool {
         match self {
             Self::Disputed => false,
@@ -78,42 +84,42 @@ impl DigestAgreement {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Progress {
     pub generation: u32,
-    /// The first frame of this generation with a known digest.
+    /// The first frame with a known digest since the last state rebuild.
     pub first: Seq,
     /// The last executed position.
     pub applied: Position,
-    /// The rules that are active there; 0 before the log names any.
+    /// The rules version active at `applied`, or 0 before the log has activated one.
     pub rules: Rules,
 }
 
-/// The number of snapshot commands whose digests are kept, however old they are. That is more than the retained
-/// snapshots.
+/// How many digests at snapshot commands are kept, regardless of their age. This exceeds the number of
+/// retained snapshots.
 const MAX_SNAPSHOT_DIGESTS: usize = 64;
 
-/// The shared cells. A lock is held for one copy, by one of two threads.
+/// The cells shared by the two engine threads. Each lock is held only long enough to copy a value.
 #[derive(Debug)]
 pub(crate) struct Shared<M> {
-    /// Counts the instructions. The matching thread reads it without a lock, to see whether there are new ones.
+    /// Incremented whenever `instructions` changes, so that the matching thread can poll without locking.
     version: AtomicU64,
     instructions: Mutex<Instructions>,
     report: Mutex<Report>,
     progress: Mutex<Progress>,
-    /// The state that the next generation begins with; `None`: an empty one.
+    /// The restored replica that the next rebuild starts from. `None` means an empty state.
     initial_state: Mutex<Option<Box<Replica<M>>>>,
-    /// The digests behind the last executed frames. The progress says up to which.
+    /// The digests after the most recent frames. `progress` defines the valid range.
     digests: DigestHistory,
-    /// The digests at the beginning of this generation and behind the last snapshot commands. They show whether a
-    /// snapshot holds what this engine had at its position.
+    /// The digests at the start of this generation and at recent snapshot commands. A dispute replay uses
+    /// them to check that a snapshot matches this engine's history.
     snapshot_digests: Mutex<VecDeque<(Seq, Digest)>>,
 }
 
 fn lock<T>(cell: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Plain values, written whole: a thread that panicked has left none half written.
+    // Poisoning can be ignored: the cells hold plain values that a panic cannot leave half written.
     cell.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl<M> Shared<M> {
-    /// With room for this number of digests.
+    /// Creates the shared state with capacity for `remembered` digests.
     pub(crate) fn new(remembered: usize) -> Self {
         Self {
             version: AtomicU64::new(0),
@@ -131,7 +137,7 @@ impl<M> Shared<M> {
         self.version.fetch_add(1, Ordering::Release);
     }
 
-    /// The number of instructions so far.
+    /// A counter that increases whenever the instructions change.
     pub(crate) fn version(&self) -> u64 {
         self.version.load(Ordering::Acquire)
     }
@@ -148,12 +154,12 @@ impl<M> Shared<M> {
         *lock(&self.report)
     }
 
-    /// Sets the state that the next generation begins with.
+    /// Stores the restored replica for the matching thread's next rebuild.
     pub(crate) fn set_initial_state(&self, replica: Box<Replica<M>>) {
         *lock(&self.initial_state) = Some(replica);
     }
 
-    /// Takes the state that this generation begins with; `None`: an empty one.
+    /// Takes the restored replica. `None` means that the rebuild starts from an empty state.
     pub(crate) fn take_initial_state(&self) -> Option<Box<Replica<M>>> {
         lock(&self.initial_state).take()
     }
@@ -166,14 +172,15 @@ impl<M> Shared<M> {
         *lock(&self.progress)
     }
 
-    /// Begins a generation behind this frame. Readers see it from the next reported progress on.
+    /// Restarts the digest history at frame `seq` after a rebuild. Readers see it after the next
+    /// `set_progress`.
     pub(crate) fn begin_digests(&self, seq: Seq, digest: Digest) {
         lock(&self.snapshot_digests).clear();
         self.record_snapshot_digest(seq, digest);
         self.digests.set(seq, digest);
     }
 
-    /// Keeps the digest behind a snapshot command.
+    /// Records the digest at a snapshot command, evicting the oldest if the list is full.
     pub(crate) fn record_snapshot_digest(&self, seq: Seq, digest: Digest) {
         let mut snapshot_digests = lock(&self.snapshot_digests);
         if snapshot_digests.len() == MAX_SNAPSHOT_DIGESTS {
@@ -182,17 +189,17 @@ impl<M> Shared<M> {
         snapshot_digests.push_back((seq, digest));
     }
 
-    /// Records the digest behind an executed frame. Readers see it from the next reported progress on.
+    /// Records the digest after frame `seq`. Readers see it after the next `set_progress`.
     pub(crate) fn record_digest(&self, seq: Seq, digest: Digest) {
         self.digests.set(seq, digest);
     }
 
-    /// The running digest behind a frame of this generation, if it is remembered.
+    /// Returns the running digest after frame `seq`, if it is still retained and `generation` is current.
     pub(crate) fn digest_at(&self, generation: u32, seq: Seq) -> Option<Digest> {
         self.digests.get(seq, &|| self.digest_range(generation))
     }
 
-    /// All remembered digests of this generation, up to this frame.
+    /// Copies the retained digests of `generation`, up to and including frame `upto`.
     pub(crate) fn remembered_digests(&self, generation: u32, upto: Seq) -> RememberedDigests {
         let digests = self.digests.copy(upto, &|| self.digest_range(generation));
         if self.progress().generation != generation {
@@ -203,11 +210,13 @@ impl<M> Shared<M> {
         digests.with_landmarks(earlier)
     }
 
-    /// Only the receiving thread calls this, and only it begins generations: none begins meanwhile.
+    /// Returns the range of valid digests, which is empty until the matching thread has reached `generation`.
+    /// No rebuild can start concurrently, because the receiving thread is both the only caller and the only
+    /// thread that starts one.
     fn digest_range(&self, generation: u32) -> DigestRange {
         let progress = self.progress();
         if progress.generation == generation {
-            // Before the first frame there is nothing to compare.
+            // Exclude genesis (sequence 0), where there is nothing to compare.
             DigestRange { first: progress.first.max(Seq(1)), last: progress.applied.seq }
         } else {
             DigestRange { first: Seq(1), last: Seq(0) }

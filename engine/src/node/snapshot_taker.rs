@@ -1,18 +1,19 @@
-//! The port through which an engine takes snapshots.
+//! The interface through which an engine takes snapshots.
 
 use crate::snapshot::SnapshotOutcome;
 use app::ReplicaCheckpoint;
 use std::{fmt, io};
 use wire::Position;
 
-/// Writes the state of a replica at one moment, and pauses the replica only for that moment.
+/// Writes a consistent snapshot in the background, pausing the replica only to capture its state.
 ///
-/// 1. `begin` behind the command that asks for a snapshot.
-/// 2. `show()` when the position of [`SnapshotTaker::at`] is committed, which may be at once, or `give_up()` if an epoch
-///    change has voided it. The snapshot is not published before.
-/// 3. `poll()` until it returns the outcome.
+/// 1. Call `begin` right after executing the command that requests a snapshot.
+/// 2. Call `show()` once the position returned by [`SnapshotTaker::at`] is committed, which may be
+///    immediately. The snapshot stays unpublished until then. Call `give_up()` instead if an epoch change
+///    discards that position.
+/// 3. Call `poll()` until it returns the outcome.
 pub trait SnapshotTaker<M>: fmt::Debug + Send {
-    /// Begins to write the present state. Fails while another snapshot is being written, or if the system refuses.
+    /// Starts writing the current state. Fails if another snapshot is in progress or a system call fails.
     fn begin(&mut self, machine: &M, at: &ReplicaCheckpoint) -> io::Result<()>;
 
     /// The position of the snapshot that is being written.
@@ -21,9 +22,9 @@ pub trait SnapshotTaker<M>: fmt::Debug + Send {
     /// Publishes the snapshot as soon as it is complete.
     fn show(&mut self);
 
-    /// Discards the snapshot. [`SnapshotTaker::poll`] returns the outcome when nothing is left of it.
+    /// Aborts the snapshot. [`SnapshotTaker::poll`] returns the outcome once cleanup has finished.
     fn give_up(&mut self);
 
-    /// Returns the outcome, once. Never blocks.
+    /// Returns the outcome of a finished snapshot exactly once. Never blocks.
     fn poll(&mut self) -> Option<SnapshotOutcome>;
 }

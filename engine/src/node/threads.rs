@@ -1,7 +1,8 @@
-//! Decides which thread executes received frames: the receiving one, unless the matching thread is running.
+//! Lets the receiving thread execute frames itself while the matching thread is idle.
 //!
-//! Waking a thread takes many times as long as executing a command. With little traffic, the receiving thread
-//! executes frames at once and the matching one sleeps. With much traffic, each thread is busy with its own work.
+//! Waking a thread takes many times longer than executing a command. Under light load, the receiving thread
+//! therefore executes frames inline and the matching thread sleeps. Under heavy load, the two threads form a
+//! pipeline. A mutex ensures that only one of them runs the matcher at a time.
 
 use super::{MatcherAgent, ReceiverAgent};
 use app::Machine;
@@ -11,21 +12,22 @@ use std::os::fd::RawFd;
 use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 use wire::Nanos;
 
-/// The matching agent, which both threads use for one cycle at a time. After an error in one of them neither uses it
-/// again: its state is unknown, and must not be published before the process has ended.
+/// The matching agent behind a mutex, which either thread can take for one duty cycle. An error or panic
+/// disables the agent permanently, so that the other thread cannot publish from a corrupt state while the
+/// process exits.
 #[derive(Debug)]
 pub struct SharedMatcher<'a, T: Transport, M: Machine>(Mutex<Option<&'a mut MatcherAgent<T, M>>>);
 
-/// The matching thread's duty.
+/// The matching thread's duty cycle.
 #[derive(Debug)]
 pub struct MatchingThread<'a, T: Transport, M: Machine>(pub &'a SharedMatcher<'a, T, M>);
 
-/// The receiving thread's duty.
+/// The receiving thread's duty cycle.
 #[derive(Debug)]
 pub struct ReceivingThread<'a, T: Transport, M: Machine> {
     /// The receiving agent.
     pub receiver: &'a mut ReceiverAgent<T, M>,
-    /// The matching agent, for cycles while the matching thread sleeps.
+    /// The matching agent, which this thread runs inline while the matching thread sleeps.
     pub matching: &'a SharedMatcher<'a, T, M>,
 }
 
@@ -39,8 +41,8 @@ impl<'a, T: Transport, M: Machine> SharedMatcher<'a, T, M> {
         self.0.lock().unwrap_or_else(into_unusable)
     }
 
-    /// Runs a cycle of the matching agent in this thread, unless the other thread runs one. Returns true if no work
-    /// is left.
+    /// Runs one matcher cycle on the calling thread, unless the other thread holds the lock. Returns true if
+    /// no work remains, so that the matching thread need not be woken.
     fn try_match(&self, now: Nanos) -> anyhow::Result<bool> {
         let mut agent = match self.0.try_lock() {
             Ok(agent) => agent,
@@ -52,7 +54,7 @@ impl<'a, T: Transport, M: Machine> SharedMatcher<'a, T, M> {
     }
 }
 
-/// A thread that panicked during a cycle has left the agent in an unknown state.
+/// Recovers a poisoned lock but disables the agent, because the panic left its state unknown.
 fn into_unusable<'g, 'a, T: Transport, M: Machine>(
     panicked: PoisonError<MutexGuard<'g, Option<&'a mut MatcherAgent<T, M>>>>,
 ) -> MutexGuard<'g, Option<&'a mut MatcherAgent<T, M>>> {

@@ -1,11 +1,12 @@
-//! Writes snapshots in a child process while the parent continues. The kernel copies memory on write.
+//! Writes snapshots in a forked child process, so that the engine keeps running.
 //!
-//! After a fork the child has one thread, and all memory as it was at that moment. That is the snapshot: memory is
-//! copied only where the parent changes it, and the parent waits only while the kernel copies its page tables.
+//! The child gets a copy-on-write view of memory as it was at the fork. The parent pauses only while the
+//! kernel copies its page tables, and a page is duplicated only when the parent modifies it.
 //!
-//! Another thread may have held a lock at that moment, which no thread of the child will release. So the child does
-//! not use `tracing`, prints nothing, and runs no destructor of the parent's. It may allocate: glibc takes the locks
-//! of its allocator around a fork and passes them to the child in order. Errors return as text over a pipe.
+//! Only the forking thread exists in the child, so a lock that another thread held at the fork is never
+//! released there. The child therefore must not use `tracing`, print, or run destructors of the parent's
+//! objects. It may allocate, because glibc takes its allocator locks around a fork and leaves them consistent
+//! in the child. Errors are returned as text through a pipe.
 
 use super::SnapshotOutcome;
 use crate::node::SnapshotTaker;
@@ -18,12 +19,12 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use wire::Position;
 
-/// The first byte of a child's report.
+/// `PUBLISHED` and `FAILED` are the status bytes with which the child's report starts.
 const PUBLISHED: u8 = 1;
 const FAILED: u8 = 2;
 
-/// Writes snapshots into a store by forking. The thread that begins one must outlive it: the child dies with that
-/// thread. It publishes nothing before it is told to.
+/// Writes snapshots to a store from a forked child, which publishes the file only when told to. The thread
+/// that starts a snapshot must outlive it, because the child is killed when that thread exits.
 #[derive(Debug)]
 pub struct ForkSnapshotWriter {
     store: SnapshotStore,
@@ -31,16 +32,17 @@ pub struct ForkSnapshotWriter {
     child: Option<Child>,
 }
 
-/// A child process, as its parent knows it.
+/// The parent's handle to the child process that writes a snapshot.
 #[derive(Debug)]
 struct Child {
     pid: Pid,
     at: Position,
-    /// The child's report. Reads do not block.
+    /// The non-blocking pipe on which the child reports its result.
     report: PipeReader,
     /// The received part of the report.
     received: Vec<u8>,
-    /// Tells the child to publish the file. If this is closed first, the child discards it.
+    /// Writing to this pipe tells the child to publish the file. Closing it without a write makes the child
+    /// discard the file.
     publish: Option<PipeWriter>,
 }
 
@@ -50,7 +52,7 @@ struct ChildPipes {
     publish: PipeReader,
 }
 
-/// Why a child has published no snapshot.
+/// Why the child process failed to publish a snapshot.
 #[derive(Debug, thiserror::Error)]
 enum ChildError {
     #[error("the process that writes snapshots cannot {doing}: {source}")]
@@ -64,7 +66,7 @@ enum ChildError {
 }
 
 impl ForkSnapshotWriter {
-    /// For snapshots of this cluster in this store.
+    /// Creates a writer that saves snapshots of `cluster` in `store`.
     #[must_use]
     pub fn new(store: SnapshotStore, cluster: u64) -> Self {
         Self { store, cluster, child: None }
@@ -73,7 +75,7 @@ impl ForkSnapshotWriter {
     fn kill_child(&mut self) {
         if let Some(child) = &mut self.child {
             child.publish = None;
-            // The child has not been waited for, so the number is still its own.
+            // The child has not been reaped yet, so its pid cannot have been reused.
             let _ = process::kill_process(child.pid, Signal::KILL);
         }
     }
@@ -90,9 +92,9 @@ impl<M: Machine> SnapshotTaker<M> for ForkSnapshotWriter {
         rustix::io::ioctl_fionbio(&report_reader, true)?;
         let pipes = ChildPipes { report: report_writer, publish: publish_reader };
         let parent = process::getpid();
-        // SAFETY: the child calls `run_child`, which does not return and does nothing but what the module's first lines allow: system
-        // calls, allocation, and arithmetic on memory that is its own copy from here on. The one thread that is left in it is
-        // this one, whose reference to the machine is as valid there as here.
+        // SAFETY: the child only calls `run_child`, which never returns and keeps to the rules in the module
+        // docs: it makes system calls, allocates, and computes on its own copy of memory. The child's only
+        // thread is this one, so the reference to the machine remains valid there.
         let pid = unsafe { libc::fork() };
         match pid {
             -1 => Err(io::Error::last_os_error()),
@@ -117,7 +119,7 @@ impl<M: Machine> SnapshotTaker<M> for ForkSnapshotWriter {
 
     fn show(&mut self) {
         if let Some(mut publish) = self.child.as_mut().and_then(|child| child.publish.take()) {
-            // A child that cannot receive it has failed, and reports that itself.
+            // The write fails only if the child has already failed, which `poll` will report.
             let _ = publish.write_all(&[PUBLISHED]);
         }
     }
@@ -143,7 +145,7 @@ impl<M: Machine> SnapshotTaker<M> for ForkSnapshotWriter {
                 .and_then(|head| SnapshotHead::parse(head).map_err(|fault| fault.to_string())),
             Some((_, words)) => Err(String::from_utf8_lossy(words).into_owned()),
             None => {
-                // The child could not remove its file.
+                // The child died without reporting, so remove its partial file here.
                 let swept = self.store.remove_partial(at.seq);
                 let swept = swept.map_or_else(|error| format!("; {error}"), |()| String::new());
                 Err(format!("the process that wrote it was stopped ({status}){swept}"))
@@ -154,11 +156,11 @@ impl<M: Machine> SnapshotTaker<M> for ForkSnapshotWriter {
 }
 
 impl Drop for ForkSnapshotWriter {
-    /// An unpublished file is not worth waiting for.
+    /// Kills the child and removes its partial file instead of waiting for the snapshot to finish.
     fn drop(&mut self) {
         self.kill_child();
         if let Some(child) = self.child.take() {
-            // The child was just killed: this takes no longer than the kernel needs for that.
+            // This blocks only briefly, because the child has just been killed.
             let _ = process::waitpid(Some(child.pid), WaitOptions::empty());
             let _ = self.store.remove_partial(child.at.seq);
         }
@@ -166,7 +168,7 @@ impl Drop for ForkSnapshotWriter {
 }
 
 impl Child {
-    /// Receives the report. Returns true once it is complete.
+    /// Reads the available part of the child's report. Returns true once the pipe is closed or has failed.
     fn has_ended(&mut self) -> bool {
         let mut piece = [0; 512];
         loop {
@@ -180,7 +182,7 @@ impl Child {
     }
 }
 
-/// The main function of a child.
+/// The child's entry point: writes the snapshot, reports the result and exits.
 fn run_child(
     pipes: ChildPipes,
     parent: Pid,
@@ -189,7 +191,8 @@ fn run_child(
     store: &SnapshotStore,
 ) -> ! {
     let ChildPipes { mut report, publish } = pipes;
-    // The default hook prints, and another thread may have held the lock for that.
+    // Silence the panic hook. The default one prints, which would deadlock if another thread held the output
+    // lock at the fork.
     std::panic::set_hook(Box::new(|_| {}));
     let kept = [report.as_raw_fd(), publish.as_raw_fd()];
     let outcome = catch_unwind(AssertUnwindSafe(|| {
@@ -207,46 +210,48 @@ fn run_child(
     };
     // If the parent has closed the pipe, it needs no report.
     let _ = report.write_all(&[&[word][..], &content].concat());
-    // SAFETY: `_exit` ends the process as it stands: no destructor and no exit handler of the parent's runs here.
+    // SAFETY: `_exit` terminates the child immediately, without running any of the parent's destructors or
+    // exit handlers.
     unsafe { libc::_exit(i32::from(word != PUBLISHED)) }
 }
 
-/// Separates the child from its parent's resources: it dies with the parent, keeps none of its sockets open, and
-/// leaves its core free.
+/// Keeps the child from interfering with the engine: arranges to die with the parent, closes inherited
+/// descriptors, lowers its priority and moves off the parent's cores.
 fn isolate(parent: Pid, kept: [RawFd; 2]) -> Result<(), ChildError> {
     let trouble = |doing: &'static str| move |source: io::Error| ChildError::Process { doing, source };
     process::set_parent_process_death_signal(Some(Signal::KILL))
         .map_err(|error| trouble("arrange to exit with its engine")(error.into()))?;
-    // The parent may have died before that.
+    // The parent may have died before the death signal was set, in which case it would never fire.
     if process::getppid() != Some(parent) {
         return Err(ChildError::Orphan);
     }
     close_all_except(kept).map_err(trouble("close inherited files"))?;
     drop_realtime_priority().map_err(trouble("give up its engine's priority"))?;
-    // At the lowest priority, a busy host would not finish one snapshot before the next is due.
+    // Lower the priority, but not to the minimum: on a busy host, a snapshot would then not finish before the
+    // next is due.
     process::nice(node::process::BACKGROUND_NICE)
         .map_err(|error| trouble("lower its priority")(error.into()))?;
     avoid_parent_cores();
     Ok(())
 }
 
-/// The parent may have real-time priority, which the child must not inherit.
+/// Switches to normal scheduling, because the child may have inherited real-time priority from the engine.
 fn drop_realtime_priority() -> io::Result<()> {
     let none = libc::sched_param { sched_priority: 0 };
-    // SAFETY: 0 is the calling thread, and the parameters live across the call.
+    // SAFETY: pid 0 means the calling thread, and `none` outlives the call.
     match unsafe { libc::sched_setscheduler(0, libc::SCHED_OTHER, &raw const none) } {
         0 => Ok(()),
         _ => Err(io::Error::last_os_error()),
     }
 }
 
-/// Closes all descriptors from 3 on except these.
+/// Closes all file descriptors except the standard streams and the two in `kept`.
 fn close_all_except(mut kept: [RawFd; 2]) -> io::Result<()> {
     kept.sort_unstable();
     let [low, high] = kept.map(|fd| u32::try_from(fd).expect("an open descriptor is not negative"));
     for (first, last) in [(3, low - 1), (low + 1, high - 1), (high + 1, u32::MAX)] {
-        // SAFETY: the owners of these descriptors are objects of the parent's, none of which is used or dropped in this process any
-        // more: it opens its own file after this and ends with `_exit`.
+        // SAFETY: these descriptors are owned by objects inherited from the parent, which the child never
+        // uses or drops. The child opens its own file only after this call, and terminates with `_exit`.
         if first <= last && unsafe { libc::close_range(first, last, 0) } != 0 {
             return Err(io::Error::last_os_error());
         }
@@ -254,17 +259,17 @@ fn close_all_except(mut kept: [RawFd; 2]) -> io::Result<()> {
     Ok(())
 }
 
-/// Moves the child away from the cores that its parent is pinned to. Without other cores it stays.
+/// Moves the child off the cores that its parent is pinned to. Does nothing if there are no other cores.
 fn avoid_parent_cores() {
     let size = size_of::<libc::cpu_set_t>();
-    // SAFETY: a set of cores is an array of integers, for which zeros are a value.
+    // SAFETY: `cpu_set_t` is an array of integers, so all zeros is a valid value.
     let mut cores: libc::cpu_set_t = unsafe { std::mem::zeroed() };
-    // SAFETY: the set is this function's own, and as long as `size` says.
+    // SAFETY: `cores` is a local variable of exactly `size` bytes.
     if unsafe { libc::sched_getaffinity(0, size, &raw mut cores) } != 0 {
         return;
     }
     for core in 0..8 * size {
-        // SAFETY: the number is below the number of bits in the set.
+        // SAFETY: `core` is less than the number of bits in the set.
         unsafe {
             if libc::CPU_ISSET(core, &cores) {
                 libc::CPU_CLR(core, &mut cores);
@@ -273,7 +278,8 @@ fn avoid_parent_cores() {
             }
         }
     }
-    // SAFETY: as above. It is refused, and nothing changes, if there is no such core.
+    // SAFETY: `cores` is a local variable of exactly `size` bytes. If the set contains no existing core, the
+    // call fails and the affinity is unchanged.
     let _ = unsafe { libc::sched_setaffinity(0, size, &raw const cores) };
 }
 

@@ -1,4 +1,4 @@
-//! Snapshots: written to files while the engine continues, uploaded to the loggers, and read to restore a state.
+//! Writes snapshots in the background, uploads them to the loggers, and restores state from them.
 
 #[allow(unsafe_code)]
 mod fork;

@@ -1,4 +1,4 @@
-//! Writes snapshots while the engine continues, and uploads them to the loggers.
+//! Uploads finished snapshots to the loggers. Also defines a snapshot's outcome and a no-op writer.
 
 use crate::node::SnapshotTaker;
 use app::ReplicaCheckpoint;
@@ -9,15 +9,15 @@ use std::sync::mpsc::{Sender, channel};
 use std::time::Duration;
 use wire::{Position, Seq};
 
-/// The time to connect to a logger.
+/// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The outcome of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotOutcome {
-    /// The position of the state.
+    /// The log position at which the snapshot was taken.
     pub at: Position,
-    /// The head of the file, once that is synced and published; or why there is no file.
+    /// The header of the synced and published file, or the reason why the snapshot failed.
     pub kept: Result<SnapshotHead, String>,
 }
 
@@ -43,7 +43,8 @@ impl<M> SnapshotTaker<M> for NoSnapshotWriter {
     }
 }
 
-/// Uploads the snapshots of another writer to the loggers, and removes old ones. That has a thread of its own, since it blocks.
+/// Wraps a snapshot writer to upload each finished snapshot to the loggers and prune old local ones. This
+/// work blocks, so it runs on a separate thread.
 #[derive(Debug)]
 pub struct SnapshotUploader<W> {
     pub(super) writer: W,
@@ -51,7 +52,8 @@ pub struct SnapshotUploader<W> {
 }
 
 impl<W> SnapshotUploader<W> {
-    /// Starts the thread. When this is dropped, the thread ends after the present upload.
+    /// Starts the upload thread. After the uploader is dropped, the thread finishes the queued uploads and
+    /// exits.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -71,7 +73,7 @@ impl<W> SnapshotUploader<W> {
 
     pub(super) fn upload(&self, outcome: &SnapshotOutcome) {
         if outcome.kept.is_ok() {
-            // If the thread has panicked, the snapshot is still in the store.
+            // Sending fails only if the upload thread has panicked. The snapshot is still in the local store.
             let _ = self.finished.send(outcome.at.seq);
         }
     }

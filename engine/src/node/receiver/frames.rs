@@ -1,5 +1,8 @@
-//! How frames reach the ring: from the stream, or as [`archive::CatchUp`] decides, from the log or a snapshot. If executed frames
-//! are void, the state is rebuilt.
+//! Feeds the matching thread's ring, either from the live stream or from a snapshot and the loggers' logs, as
+//! [`archive::CatchUp`] decides.
+//!
+//! A frame that cannot be executed yet, or does not fit in the ring, stays at its source and is retried. If
+//! executed frames turn out to be discarded or quarantined, the state is rebuilt.
 
 use super::{PROGRESS_INTERVAL, ReceiverAgent};
 use crate::node::frame_gate::GateDecision;
@@ -11,29 +14,30 @@ use bus::{Delivery, StreamKind, Subscription, Transport};
 use cluster::HistoryMismatch;
 use wire::{Epoch, Frame, FrameError, Nanos, Position};
 
-/// The interval in which a full ring is tried again.
+/// How long to wait before retrying when the ring is full.
 const RING_RETRY_INTERVAL: Nanos = Nanos::from_micros(200);
 
-/// Why no more frames are taken in a cycle.
+/// Why the receiver stopped accepting frames in this cycle.
 enum StopReason {
     /// The ring is full.
     Full,
-    /// The executed frames are void from this position on.
+    /// A new epoch has discarded the executed frames from this position on.
     Void(Position),
-    /// The history does not continue the committed one.
+    /// The stream's hash chain does not continue the verified history.
     Diverged(HistoryMismatch),
     /// The frame cannot be read, although it was checked when it was received.
     Unreadable(FrameError),
 }
 
 impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
-    /// Follows the leader from the last committed frame on.
+    /// Starts following the current leader from the last committed frame.
     pub(super) fn follow(&mut self, now: Nanos) {
         if self.gate.uncommitted() == 0 {
             let progress = self.progress();
             self.catch_up.follow(now, &progress);
         } else {
-            // The uncommitted frames are compared with the stream first.
+            // Speculatively executed frames must be checked against the live stream before anything is
+            // fetched.
             self.catch_up.return_to_stream();
         }
     }
@@ -44,7 +48,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         Progress { next: gate.next(), ..progress }
     }
 
-    /// Takes committed frames from the stream, the loggers' logs or a snapshot, as [`archive::CatchUp`] decides.
+    /// Takes committed frames from the stream, the loggers' logs or a snapshot, as [`archive::CatchUp`]
+    /// decides.
     pub(super) fn catch_up(&mut self, now: Nanos) -> anyhow::Result<usize> {
         if self.catch_up.is_fetching()
             && let Some(reason) = self.catch_up.refusal()
@@ -76,7 +81,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
                     self.gate.restart_at(replica.position());
                     self.shared.set_initial_state(replica);
                     self.begin_generation();
-                    // The matching thread must receive the new state before any frame.
+                    // Stop here, so that the matching thread is told about the new state before it gets any
+                    // frame that follows it.
                     return Ok(work + 1);
                 }
                 Action::Apply(bytes) => {
@@ -104,7 +110,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         Ok(work)
     }
 
-    /// Writes received frames into the ring, as far as the engine may execute them.
+    /// Moves frames from the live stream into the ring until one may not be executed yet or the ring is full.
     pub(super) fn receive(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Self { sequenced, gate, ring, quarantine, generation, .. } = self;
         let (mut stop_reason, mut must_rebuild) = (None, false);
@@ -121,7 +127,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             };
             match gate.check(&frame) {
                 GateDecision::Execute => {
-                    // A frame that has to wait stays in the subscription.
+                    // If the quarantine filter blocks the frame, leave it in the subscription to retry later.
                     let Some(disposition) = quarantine.check(frame.position()) else {
                         return Delivery::Refused;
                     };
@@ -165,7 +171,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         Ok(work)
     }
 
-    /// The executed frames do not belong to the cluster's history: the state is rebuilt from the log.
+    /// Rebuilds the state because a new epoch has discarded speculatively executed frames, starting at
+    /// `void`.
     fn rebuild_after_void(&mut self, now: Nanos, void: Position) {
         tracing::warn!(
             %void,
@@ -177,7 +184,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         self.rebuild(now);
     }
 
-    /// This engine has executed a command before it learned that it is quarantined.
+    /// Rebuilds the state because the engine executed a command before learning that it is quarantined.
     pub(super) fn rebuild_without_quarantined(&mut self, now: Nanos) {
         tracing::warn!(executed = %self.gate.last_taken(), "this engine has executed a command that is quarantined: rebuilding from the log");
         self.rebuild(now);

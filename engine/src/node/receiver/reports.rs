@@ -1,5 +1,5 @@
-//! What the receiving thread reports: the engine's readiness in the log, instructions to the matching thread, and heartbeats
-//! to the cluster.
+//! The receiving thread's reporting: log messages about readiness, instructions to the matching thread, and
+//! heartbeats to the cluster.
 
 use super::{PROGRESS_INTERVAL, ReceiverAgent};
 use crate::node::shared::{DigestAgreement, Instructions};
@@ -8,18 +8,18 @@ use bus::Transport;
 use cluster::{Message, NodeHeartbeat, Role};
 use wire::{Incarnation, Nanos};
 
-/// False takeovers are logged after this time without another one,
+/// A summary of false takeovers is logged once none has occurred for this long.
 const QUIET_TIME: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// or this time after the first of them.
+/// If false takeovers keep occurring, a summary is logged this long after the first unreported one.
 const MAX_SUMMARY_TIME: Nanos = Nanos(60 * Nanos::SECOND.0);
 
-/// Counts false takeovers, to write one line of the log for many.
+/// Aggregates false takeovers so that a burst of them produces a single log line.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct FalseTakeovers {
-    /// The number of reported ones, and of all known ones.
+    /// How many of the `known` false takeovers have been logged.
     reported: u64,
     known: u64,
-    /// When the first and the last unreported one came.
+    /// `first` and `last` are the times of the oldest and newest false takeover not yet logged.
     first: Nanos,
     last: Nanos,
 }
@@ -27,14 +27,14 @@ pub(super) struct FalseTakeovers {
 /// False takeovers to report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct TakeoverSummary {
-    /// Their number.
+    /// The number of false takeovers since the last summary.
     count: u64,
-    /// The time between the first and the last.
+    /// The time between the first and the last of these takeovers.
     within: Nanos,
 }
 
 impl FalseTakeovers {
-    /// Handles the present total. Returns the summary when it is due.
+    /// Updates the running total of false takeovers to `known`, and returns a summary if one is due.
     fn poll(&mut self, now: Nanos, known: u64) -> Option<TakeoverSummary> {
         if known > self.known {
             if self.known == self.reported {
@@ -62,7 +62,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             self.report_false_takeovers(now, summary);
         }
         let (applied, known) = (self.applied(), self.gate.known_committed());
-        // Another engine must write the snapshot that a stuck one waits for.
+        // A stuck engine is waiting for a newer snapshot. Report it as not ready, so that another engine is
+        // chosen to write one.
         let is_stuck = self.catch_up.is_stuck(&self.progress());
         self.failover.set_blocked(is_stuck || self.quarantine.is_blocked(known));
         self.quarantine.log_stop_reason(now);
@@ -91,7 +92,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         }
     }
 
-    /// Logs the false takeovers of some time together. Each delays clients for a moment, and an operator can prevent them.
+    /// Logs a summary of recent false takeovers. It is a warning because each one briefly delays clients and
+    /// an operator can prevent them.
     fn report_false_takeovers(&self, now: Nanos, summary: TakeoverSummary) {
         let millis = |time: Nanos| time.0 as f64 / 1e6;
         tracing::warn!(
@@ -104,18 +106,19 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         );
     }
 
-    /// Sends changed instructions to the matching thread. Returns whether there were any.
+    /// Sends new instructions to the matching thread if they have changed. Returns whether they had.
     pub(super) fn instruct(&mut self) -> bool {
         let (generation, term) = (self.generation, self.failover.term());
         let current = self.instructions.publish_after.filter(|_| self.instructions.generation == generation);
-        // The engine begins to send only behind all frames of the ring, and then continues as long as it is hot.
+        // Start publishing only when caught up, and only after the frames already in the ring. Once started,
+        // keep publishing for as long as the role requires it, even if the engine falls behind.
         let may_begin = self.failover.is_ready() && self.retry_at.is_none();
         let publish_after = match current {
             _ if !self.sends_events() => None,
             None if may_begin => Some(self.ring.pushed()),
             unchanged => unchanged,
         };
-        // The first event to send is only determined at the beginning.
+        // Choose the first event to resend once, when publishing starts, and keep it unchanged afterwards.
         let published = match current {
             None => publish_after.and_then(|_| self.failover.published_before(self.gate.epoch())),
             Some(_) => self.instructions.published_before.map(|(_, next)| next),
@@ -137,7 +140,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         true
     }
 
-    /// Tells the gateways up to where another engine has had the same digest, if that is further than before. Each heartbeat repeats it.
+    /// Tells the gateways how far a peer engine has confirmed our digest, if that has changed. The message is
+    /// also repeated with every heartbeat.
     pub(super) fn report_confirmed(&mut self, attested: DigestAgreement) {
         if attested != self.attested {
             self.send_confirmed(attested);
@@ -152,10 +156,12 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         }
     }
 
-    /// Sends a heartbeat at an interval, after a change, or if it is urgent, with messages about other engines.
+    /// Sends a heartbeat if one is due, the engine's status has changed, or `urgent` is set. Also repeats the
+    /// standing control messages, such as digest mismatches and the claim to be hot.
     pub(super) fn send_heartbeat(&mut self, now: Nanos, urgent: bool) -> usize {
         let epoch = self.gate.epoch();
-        // Supervisors replace a hot engine that is not ready.
+        // When shutting down, or when hot but starved of CPU time, report not ready so that the supervisors
+        // replace this engine.
         let gives_way = self.leaving_since.is_some() || self.failover.is_hot() && self.control.stands_still();
         let (ready, term) = (self.failover.is_ready() && !gives_way, self.failover.term());
         let token = self.failover.token();

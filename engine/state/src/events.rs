@@ -1,4 +1,4 @@
-//! Events as they are published and stored, and how lost ones are computed again from the log.
+//! Regenerates lost events, in their published form, by replaying the log.
 
 use crate::execute::{Span, execute, first_frame};
 use crate::{catch_panic, snapshots};
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use wire::event::PublishingEngine;
 use wire::{Outbound, Seq};
 
-/// Computes events from a logger's files.
+/// Regenerates events from a logger's snapshots and log.
 #[derive(Debug)]
 pub struct EventReplay<M> {
     log: PathBuf,
@@ -18,17 +18,17 @@ pub struct EventReplay<M> {
     next: Outbound,
 }
 
-/// Takes an event, and returns whether it wants the next one.
+/// A callback that consumes an encoded event and returns whether to continue.
 type EventTaker<'a> = &'a mut dyn FnMut(&[u8]) -> anyhow::Result<bool>;
-/// [`EventReplay::run`] of some machine.
+/// A type-erased [`EventReplay::run`].
 pub type Replay = Box<dyn FnMut(EventTaker<'_>) -> anyhow::Result<u64>>;
 type Open = dyn Fn(&Path, &SnapshotStore, Outbound) -> anyhow::Result<Replay> + Send + Sync;
 
-/// Computes a cluster's events for code that does not know its machine.
+/// A type-erased factory for event replays, for code that is not generic over the state machine.
 pub struct Replayer(Box<Open>);
 
 impl Replayer {
-    /// For this machine and cluster.
+    /// Creates a replayer that runs machine `M` with this configuration and cluster id.
     pub fn of<M: Machine>(config: M::Config, cluster: u64) -> Self {
         Self(Box::new(move |log, snapshots, from| {
             let mut replay = EventReplay::<M>::open(&config, cluster, log, snapshots, from)?;
@@ -49,7 +49,8 @@ impl std::fmt::Debug for Replayer {
 }
 
 impl<M: Machine> EventReplay<M> {
-    /// Begins with the newest snapshot before this event, or else with the first frame.
+    /// Prepares to regenerate events from number `from` on. The replay starts at the newest usable snapshot
+    /// before that event, or else at the first frame.
     ///
     /// # Errors
     /// See [`Machine::new`].
@@ -72,10 +73,12 @@ impl<M: Machine> EventReplay<M> {
         Ok(Self { log: log.to_owned(), replica, next: from })
     }
 
-    /// Executes the log up to its present end and passes on each event, until `each` returns false. Returns the number of frames.
+    /// Executes the log to its current end and passes each event to `each`, stopping early if that returns
+    /// false. Returns the number of frames executed.
     ///
     /// # Errors
-    /// The log lacks a frame or cannot be executed, or `each` has failed. The replay must not be used again.
+    /// The log lacks a frame or cannot be executed, or `each` failed. The replay must not be used after an
+    /// error.
     pub fn run(&mut self, mut each: impl FnMut(&[u8]) -> anyhow::Result<bool>) -> anyhow::Result<u64> {
         let Self { log, replica, next } = self;
         let pass_on = |replica: &mut Replica<M>| {
@@ -96,7 +99,8 @@ impl<M: Machine> EventReplay<M> {
     }
 }
 
-/// The first event that follows from this log and these snapshots; `None` if the log continues none of them.
+/// Returns the earliest event that can be regenerated from this log and these snapshots. Returns `None` if
+/// the log neither starts at frame 1 nor contains a snapshot's position.
 #[must_use]
 pub fn first_event(log: &Path, snapshots: &SnapshotStore) -> Option<Outbound> {
     if first_frame(log).ok()? == Seq(1) {
@@ -105,7 +109,8 @@ pub fn first_event(log: &Path, snapshots: &SnapshotStore) -> Option<Outbound> {
     continued(log, snapshots).map(|(_, next)| next).min()
 }
 
-/// The snapshots whose position the log holds, the newest first, each with the number of its next event.
+/// Lists the snapshots whose position is in the log, newest first, each with the number of the first event
+/// after it.
 fn continued(log: &Path, snapshots: &SnapshotStore) -> impl Iterator<Item = (Seq, Outbound)> {
     let heads =
         snapshots.list().unwrap_or_default().into_iter().rev().filter_map(|seq| snapshots.head(seq).ok());

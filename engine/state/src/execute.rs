@@ -1,4 +1,4 @@
-//! Executes the log of a directory with a replica.
+//! Replays an on-disk log into a replica.
 
 use crate::read_ahead::ReadAhead;
 use anyhow::Context;
@@ -10,7 +10,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use wire::{Command, CommandKind, Frame, Nanos, Position, Seq, prelude};
 
-/// The executed part of a log.
+/// Statistics about a finished replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Executed {
     /// The number of frames.
@@ -29,23 +29,23 @@ impl Executed {
     }
 }
 
-/// A part of a log.
+/// Which log to replay, and how far.
 #[derive(Clone, Copy, Debug)]
 pub struct Span<'a> {
-    /// The directory with its segments.
+    /// The directory that holds the log's segments.
     pub log: &'a Path,
-    /// The last frame, if the log does not end before it.
+    /// The last frame to execute. The replay stops earlier if the log ends.
     pub until: Seq,
 }
 
-/// A replica before the first frame, with all its memory allocated and touched.
+/// Creates an empty replica with all its memory allocated and prefaulted.
 pub fn fresh<M: Machine>(config: &M::Config) -> anyhow::Result<Replica<M>> {
     let mut replica = Replica::empty(config)?;
     replica.prefault();
     Ok(replica)
 }
 
-/// The number of the first frame of a log, in its archive or in its segments.
+/// Returns the sequence number of the log's first frame, including archived segments.
 ///
 /// # Errors
 /// The log cannot be read.
@@ -55,10 +55,11 @@ pub fn first_frame(log: &Path) -> Result<Seq, JournalError> {
     Ok(scanned.before.seq.next())
 }
 
-/// Executes the frames after the replica's position. Calls `each` after every frame, which may stop the execution.
+/// Executes the frames after the replica's position. Calls `each` after every frame; it can stop the replay.
 ///
-/// Another thread reads the segments and checks every frame (checksum, number, epoch, chain) while this one executes. Commands that the log quarantines, also after the end of the span, are skipped. The search for
-/// them does not count in the time.
+/// A second thread reads the segments and verifies every frame (checksum, sequence number, epoch, hash chain)
+/// while this one executes. Quarantined commands are skipped, even if their `Quarantine` frame lies beyond
+/// the span. The scan that finds them is not included in the reported time.
 pub fn execute<M: Executor>(
     replica: &mut Replica<M>,
     span: Span<'_>,
@@ -77,7 +78,8 @@ pub fn execute<M: Executor>(
     let clock = Clock::start();
     let began = clock.now();
     let mut ahead = ReadAhead::start(move |to| -> Result<u64, JournalError> {
-        // Read before the scan: the disk may confirm frames meanwhile that lie behind the end that the scan finds.
+        // Read the sync watermark before scanning. A live writer could otherwise raise it past the end that
+        // the scan found, which would look like lost frames.
         let synced = journal::read_watermark(&log);
         let mut broke_off = until < from;
         let expected = Expected { stream: Some(Stream::Frames), ..Expected::default() };
@@ -97,7 +99,8 @@ pub fn execute<M: Executor>(
     })
     .context("cannot start a thread")?;
     let (mut frames, mut flow) = (0, ControlFlow::Continue(()));
-    // The last executed frame of those that the other thread has checked, each against the one before.
+    // The previous frame's position. The reader thread has already verified each frame against its
+    // predecessor, so only the first needs a chain check here.
     let mut before = None;
     'all: while let Some(batch) = ahead.next_batch() {
         let next = batch.frames().skip(LOOKAHEAD).map(Some).chain(repeat(None));
@@ -127,8 +130,8 @@ pub fn execute<M: Executor>(
     Ok(Executed { frames, took, torn_bytes: if flow.is_break() { 0 } else { torn_bytes } })
 }
 
-/// The positions of the commands that the log quarantines from this number to its end. A quarantine comes after its command, so the log is
-/// read first.
+/// Collects the positions named by `Quarantine` frames from `from` to the end of the log. This needs a
+/// separate pass, because a `Quarantine` frame comes after the command that it refers to.
 fn read_quarantined(log: &Path, from: Seq) -> Result<Vec<Position>, JournalError> {
     let mut positions = Vec::new();
     let expected = Expected { stream: Some(Stream::Frames), ..Expected::default() };

@@ -1,5 +1,5 @@
-//! The state of a machine outside a running engine: in snapshot files, and rebuilt from the log. The engine and the programs that
-//! only read its history share this crate.
+//! Reads and writes a state machine's snapshots, and rebuilds its state or events from the log. This crate is
+//! shared by the engine and by programs that only read history.
 
 #![forbid(unsafe_code)]
 

@@ -1,24 +1,25 @@
-//! A past moment of a log.
+//! Maps a point in time to a prefix of the log.
 
 use archive::SnapshotStore;
 use wire::{Nanos, Seq};
 
-/// A moment of the log. Frames whose time was taken back later count as stamped at the time of that reset.
+/// A point in time in the log, allowing for clock resets. If an operator has set the clock back, earlier
+/// frames with timestamps beyond the new time are treated as if they had the reset's time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moment {
     at: Nanos,
-    /// The last reset of the time at or before this moment.
+    /// The sequence number of the last clock reset to a time at or before `at`, or 0 if there is none.
     reset: Seq,
 }
 
 impl Moment {
-    /// `resets` are those of [`cluster::StreamState::time_resets`].
+    /// Creates the moment for time `at`. `resets` comes from [`cluster::StreamState::time_resets`].
     #[must_use]
     pub fn new(at: Nanos, resets: &[(Seq, Nanos)]) -> Self {
         Self { at, reset: resets.iter().rfind(|(_, time)| *time <= at).map_or(Seq(0), |(seq, _)| *seq) }
     }
 
-    /// The same with the resets that the newest of these snapshots knows.
+    /// Creates the moment for time `at`, reading the clock resets from the newest snapshot in `store`.
     #[must_use]
     pub fn by_snapshots(store: &SnapshotStore, at: Nanos) -> Self {
         let state = store

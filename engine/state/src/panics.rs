@@ -1,4 +1,4 @@
-//! Catches panics of a machine while it executes a command.
+//! Catches a state machine's panic during command execution.
 
 use cluster::quarantine::MAX_PANIC_MESSAGE_BYTES;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -6,7 +6,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 #[cfg(not(panic = "unwind"))]
 compile_error!("an engine that aborts where it panics cannot record what made it panic");
 
-/// Runs `work`, or returns the message of its panic. After a panic, what it has changed must not be used.
+/// Runs `work` and turns a panic into an error with the truncated panic message. After a panic, any state
+/// that `work` modified must be discarded.
 pub fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, String> {
     catch_unwind(AssertUnwindSafe(work)).map_err(|panic| {
         let message = panic.downcast_ref::<String>().map(String::as_str);

@@ -1,14 +1,17 @@
-//! One thread reads and checks frames, while another one executes them. Batches circulate between them.
+//! A two-thread pipeline: one thread reads and verifies frames while another executes them. Frames travel in
+//! batches, whose buffers are recycled.
 //!
-//! This module does not know the source of the frames: it fits between any slow source and a busy consumer.
+//! The module is independent of where the frames come from, so it fits between any slow source and a busy
+//! consumer.
 
 use std::ops::ControlFlow;
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
 use std::thread::JoinHandle;
 
-/// A batch is handed over at this size: large enough that the hand-over costs little, small enough for a core's cache.
+/// The size at which a batch is handed over: large enough to amortise the handover, small enough to fit in a
+/// core's cache.
 const BATCH_BYTES: usize = 128 << 10;
-/// The most batches that are read, but not executed yet.
+/// The maximum number of batches that have been read but not yet executed.
 const MAX_BATCHES: usize = 16;
 
 /// Consecutive frames.
@@ -50,7 +53,7 @@ impl Batch {
     }
 }
 
-/// The reading side.
+/// The producer's end of the pipeline, used by the reading thread.
 #[derive(Debug)]
 pub struct FrameReader {
     batch: Batch,
@@ -59,7 +62,7 @@ pub struct FrameReader {
 }
 
 impl FrameReader {
-    /// Adds one frame. Waits while enough batches are read; breaks if the consumer has stopped.
+    /// Queues one frame. Blocks while the queue is full, and returns `Break` if the consumer has stopped.
     pub fn push(&mut self, frame: &[u8]) -> ControlFlow<()> {
         self.batch.push(frame);
         if self.batch.bytes.len() < BATCH_BYTES { ControlFlow::Continue(()) } else { self.hand_over() }
@@ -75,7 +78,7 @@ impl FrameReader {
     }
 }
 
-/// The executing side.
+/// The consumer's end of the pipeline, used by the executing thread.
 #[derive(Debug)]
 pub struct ReadAhead<T> {
     full: Receiver<Batch>,
@@ -84,7 +87,8 @@ pub struct ReadAhead<T> {
 }
 
 impl<T: Send + 'static> ReadAhead<T> {
-    /// Starts a thread that reads until the end of its source, or until [`FrameReader::push`] breaks.
+    /// Runs `read` on a new thread. It should return when its source ends or [`FrameReader::push`] returns
+    /// `Break`.
     pub fn start(read: impl FnOnce(&mut FrameReader) -> T + Send + 'static) -> std::io::Result<Self> {
         let (send_full, full) = sync_channel(MAX_BATCHES);
         let (empty, receive_empty) = sync_channel(MAX_BATCHES);
@@ -109,7 +113,7 @@ impl<T: Send + 'static> ReadAhead<T> {
     /// Returns a batch's memory to the reader.
     pub fn recycle(&mut self, mut batch: Batch) {
         batch.clear();
-        // The channel has room for all batches but the last ones, which are not needed again.
+        // If the channel is full or closed, the reader no longer needs this buffer.
         if let Err(TrySendError::Full(batch) | TrySendError::Disconnected(batch)) = self.empty.try_send(batch)
         {
             drop(batch);

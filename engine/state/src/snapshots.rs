@@ -1,4 +1,5 @@
-//! Writes the state of a replica to a snapshot file, and restores a replica from a file that this engine can use.
+//! Writes a replica's state to a snapshot file, and restores a replica after checking that the file is
+//! compatible.
 
 use app::{EventSink, Machine, Replica, ReplicaCheckpoint, RestoreError, UnknownRules};
 use archive::{
@@ -17,42 +18,42 @@ pub enum Unusable<M: Machine> {
     /// The file is damaged.
     #[error("{0}")]
     Damaged(#[from] SnapshotFault),
-    /// It belongs to another cluster.
+    /// The snapshot belongs to another cluster.
     #[error(
         "it is of cluster {found:016x}, this engine is of {expected:016x}: the directory or the cluster's name is the wrong one"
     )]
     OtherCluster {
-        /// The cluster in its head.
+        /// The cluster id in the snapshot's header.
         found: u64,
         /// The cluster of this engine.
         expected: u64,
     },
-    /// This build does not read its version of the state.
+    /// This build cannot read the snapshot's state format.
     #[error(
         "its state has version {found}, this build reads {} to {}: run the build that wrote it to use it", M::SNAPSHOT_VERSIONS.start(), M::SNAPSHOT_VERSIONS.end()
     )]
     OtherMachine {
-        /// The version in its head.
+        /// The state format version in the snapshot's header.
         found: u32,
     },
-    /// It needs later rules than this build has.
+    /// The snapshot requires a newer rules version than this build supports.
     #[error("{0}: run a build that has these rules to use it")]
     UnknownRules(#[from] UnknownRules),
-    /// Its stream state cannot be read.
+    /// The snapshot's `StreamState` section cannot be decoded.
     #[error(transparent)]
     Ledger(#[from] StreamStateError),
-    /// Its state cannot be restored.
+    /// The machine's state cannot be restored from the snapshot.
     #[error(transparent)]
     State(M::StateError),
-    /// See [`RestoreError::OtherConfig`].
+    /// The snapshot conflicts with this engine's configuration. See [`RestoreError::OtherConfig`].
     #[error(transparent)]
     OtherConfig(M::StateError),
-    /// No machine can have this engine's configuration.
+    /// This engine's machine configuration is invalid.
     #[error(transparent)]
     Config(M::ConfigError),
 }
 
-/// The parts of the file before the state: metadata, stream state and definitions.
+/// Builds the sections that precede the machine's state in the file: metadata, stream state and definitions.
 fn file_front(
     machine: &impl Machine,
     at: &ReplicaCheckpoint,
@@ -85,8 +86,8 @@ pub fn write_to<W: Write + Seek>(
     to.finish()
 }
 
-/// Writes a machine as a snapshot into the store. The file is complete and synced, and the caller
-/// publishes it. The writer pauses regularly, so that threads with real-time priority are not held up.
+/// Writes a snapshot of the machine to the store. The returned file is complete and synced, but the caller
+/// must publish it. Writing is throttled so that it does not delay real-time threads.
 pub fn write(
     machine: &impl Machine,
     at: &ReplicaCheckpoint,
@@ -121,12 +122,13 @@ pub fn read<M: Machine>(
     let mut state = snapshot.state()?;
     let machine = match empty.restore(&mut state) {
         Ok(machine) => Ok(machine),
-        // The state machine passes on the errors of the file.
+        // An I/O error comes from the snapshot reader, so report it as a fault of the file.
         Err(RestoreError::Io(error)) => return Err(SnapshotFault::of_io(error).into()),
         Err(RestoreError::Invalid(error)) => Err(Unusable::State(error)),
         Err(RestoreError::OtherConfig(error)) => Err(Unusable::OtherConfig(error)),
     };
-    // An impossible state is most often that of a damaged file, whose checksum stands at its end.
+    // An invalid state usually means a damaged file, but the hash can be checked only at the end. Finish
+    // reading, and prefer to report the damage.
     let machine = match (machine, state.finish()) {
         (Ok(machine), Ok(())) => machine,
         (Err(error), Ok(()) | Err(SnapshotFault::Unpacked { .. })) => return Err(error),

@@ -3,7 +3,7 @@
 use exchange::Limits;
 use node::Configuration;
 
-/// The exchange's limits in the cluster's configuration.
+/// Extracts the exchange's capacity limits from the cluster's configuration.
 #[must_use]
 pub fn limits_of(configuration: &Configuration) -> Limits {
     let configured = configuration.engine;

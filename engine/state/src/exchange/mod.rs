@@ -1,4 +1,4 @@
-//! The state of the exchange.
+//! Snapshot and replay support that is specific to the exchange.
 
 mod limits;
 mod point_in_time;
@@ -11,7 +11,7 @@ use crate::Replayer;
 use exchange::Exchange;
 use node::Configuration;
 
-/// Computes the events of the exchange of this configuration.
+/// Returns a replayer that regenerates the exchange's events for the configured cluster.
 #[must_use]
 pub fn exchange_replayer(configuration: &Configuration) -> Replayer {
     Replayer::of::<Exchange>(limits_of(configuration), configuration.cluster_id())

@@ -1,4 +1,4 @@
-//! Rebuilds the state of the exchange at a past moment from the snapshots and the log of the loggers.
+//! Rebuilds the exchange's state at a past point in time from the loggers' snapshots and log.
 
 use super::snapshot_file::{self, UnusableSnapshot};
 use crate::Moment;
@@ -9,7 +9,7 @@ use seal::Peer;
 use std::time::Duration;
 use wire::{Event, Frame, Nanos, Outbound, Position, Seq, prelude};
 
-/// The time to connect to a logger.
+/// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Why a past state cannot be rebuilt.
@@ -24,35 +24,38 @@ pub enum PointInTimeError {
     /// The log cannot be executed.
     #[error(transparent)]
     Divergence(#[from] Divergence),
-    /// A limit is too high.
+    /// A configured capacity limit is too high.
     #[error(transparent)]
     Limits(#[from] LimitsError),
 }
 
-/// Rebuilds past states. It keeps the last one, and continues from there for a later moment.
+/// Rebuilds past states of the exchange. The last result is cached, so that a query for a later time can
+/// resume from it.
 #[derive(Debug)]
 pub struct PointInTimeReplay {
     loggers: Vec<Peer>,
     cluster: u64,
     limits: Limits,
-    /// The directory for snapshots while they are read.
+    /// Temporary storage for downloaded snapshots.
     store: SnapshotStore,
-    /// Commands that made a replay panic. Every engine that has got past them has left them out.
+    /// Commands that made a replay panic and are skipped from then on. Any engine that got past them must
+    /// have skipped them too.
     skipped: Vec<Position>,
     replica: Option<Box<Replica<Exchange>>>,
 }
 
 impl PointInTimeReplay {
-    /// For a cluster with these loggers, whose engines have these limits.
+    /// Creates a replay that fetches history from `loggers`. `limits` must be those of the cluster's engines.
     #[must_use]
     pub fn new(loggers: Vec<Peer>, cluster: u64, limits: Limits, store: SnapshotStore) -> Self {
         Self { loggers, cluster, limits, store, skipped: Vec::new(), replica: None }
     }
 
-    /// The state behind the last frame up to the committed position `upto` that was stamped at this moment or before.
+    /// Returns the state after the last frame whose timestamp is at or before `at`. The replay never goes
+    /// beyond `upto`, which must be a committed position.
     ///
     /// # Errors
-    /// No logger sends the needed history, or it cannot be executed.
+    /// No logger can supply the required history, or it cannot be executed.
     pub fn state_at(&mut self, at: Nanos, upto: Position) -> Result<&Replica<Exchange>, PointInTimeError> {
         let mut last_error = PointInTimeError::Nobody;
         for logger in self.loggers.clone() {
@@ -74,19 +77,20 @@ impl PointInTimeReplay {
         self.replica.as_deref().filter(|replica| reached(replica)).ok_or(last_error)
     }
 
-    /// See [`PointInTimeReplay::state_at`].
+    /// The former name of [`PointInTimeReplay::state_at`].
     ///
     /// # Errors
-    /// The same.
+    /// See [`PointInTimeReplay::state_at`].
     #[deprecated(note = "renamed to `state_at`")]
     pub fn look(&mut self, at: Nanos, upto: Position) -> Result<&Replica<Exchange>, PointInTimeError> {
         self.state_at(at, upto)
     }
 
-    /// The last committed frame that has caused an event, as far as any logger knows.
+    /// Returns the position of the command that produced the newest event at any reachable logger. That
+    /// position is committed.
     ///
     /// # Errors
-    /// No logger answers.
+    /// No logger responds.
     pub fn last(&self) -> Result<Position, PointInTimeError> {
         let (mut last, mut last_error) = (None, PointInTimeError::Nobody);
         for logger in &self.loggers {
@@ -141,7 +145,8 @@ impl PointInTimeReplay {
         Ok(())
     }
 
-    /// The newest usable snapshot of a logger behind the frame `known`, from this moment or before.
+    /// Restores the logger's newest usable snapshot that is after frame `known` and no later than `at` and
+    /// `upto`.
     fn newest_snapshot(
         &self,
         logger: Peer,
@@ -162,7 +167,7 @@ impl PointInTimeReplay {
         Ok(None)
     }
 
-    /// Restores the state of a snapshot; `None` if it is younger than the moment.
+    /// Downloads and restores snapshot `seq`. Returns `None` if it was taken after `at`.
     fn restore(
         &self,
         logger: Peer,
@@ -183,7 +188,8 @@ impl PointInTimeReplay {
     }
 }
 
-/// The resets of the time, from a logger's newest snapshot: one is taken after each.
+/// Reads the list of clock resets from the logger's newest snapshot. That suffices because a snapshot is
+/// taken after every reset.
 fn time_resets(logger: Peer, upto: Position) -> Result<Vec<(Seq, Nanos)>, ClientError> {
     let connect = || HistoryClient::connect(logger, CONNECT_TIMEOUT);
     let listed = connect()?.list_snapshots()?;
@@ -195,7 +201,7 @@ fn time_resets(logger: Peer, upto: Position) -> Result<Vec<(Seq, Nanos)>, Client
     Ok(state.map(|state| state.time_resets().to_vec()).unwrap_or_default())
 }
 
-/// The command that caused the last event of a logger.
+/// Returns the position of the command that produced the logger's last synced event.
 fn last_cause(logger: Peer) -> Result<Position, ClientError> {
     let last = HistoryClient::connect(logger, CONNECT_TIMEOUT)?.last_synced_event()?;
     if last == Outbound(0) {

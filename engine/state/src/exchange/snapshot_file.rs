@@ -1,4 +1,4 @@
-//! The exchange's [snapshots](crate::snapshots), with the released types.
+//! Non-generic public wrappers around [snapshots](crate::snapshots) for the exchange.
 
 use crate::snapshots::{self, Unusable};
 use archive::{SnapshotFault, SnapshotHead, SnapshotReader, SnapshotStore, UnpublishedFile};
@@ -18,31 +18,31 @@ pub enum UnusableSnapshot {
     /// The file is damaged.
     #[error("{0}")]
     Damaged(#[from] SnapshotFault),
-    /// It belongs to another cluster.
+    /// The snapshot belongs to another cluster.
     #[error(
         "it is of cluster {found:016x}, this engine is of {expected:016x}: the directory or the cluster's name is the wrong one"
     )]
     OtherCluster {
-        /// The cluster in its head.
+        /// The cluster id in the snapshot's header.
         found: u64,
         /// The cluster of this engine.
         expected: u64,
     },
-    /// This build does not read its version of the state.
+    /// This build cannot read the snapshot's state format.
     #[error(
         "its state has version {found}, this build reads {OLDEST_SNAPSHOT_VERSION} to {SNAPSHOT_VERSION}: run the build that wrote it to use it"
     )]
     OtherMachine {
-        /// The version in its head.
+        /// The state format version in the snapshot's header.
         found: u32,
     },
-    /// It needs later rules than this build has.
+    /// The snapshot requires a newer rules version than this build supports.
     #[error("{0}: run a build that has these rules to use it")]
     UnknownRules(#[from] UnknownRules),
-    /// Its stream state cannot be read.
+    /// The snapshot's `StreamState` section cannot be decoded.
     #[error(transparent)]
     Ledger(#[from] StreamStateError),
-    /// Its state cannot be restored.
+    /// The exchange's state cannot be restored from the snapshot.
     #[error(transparent)]
     State(#[from] SnapshotError),
     /// A limit of this engine is too high.
@@ -74,8 +74,8 @@ pub fn write_to<W: Write + Seek>(
     snapshots::write_to(replica.machine(), &replica.checkpoint(), cluster, to)
 }
 
-/// Writes the state of a replica as a snapshot into the store. The file is complete and synced, and the caller
-/// publishes it. The writer pauses regularly, so that threads with real-time priority are not held up.
+/// Writes a snapshot of the replica to the store. The returned file is complete and synced, but the caller
+/// must publish it. Writing is throttled so that it does not delay real-time threads.
 pub fn write(
     replica: &Replica<Exchange>,
     cluster: u64,
@@ -84,8 +84,11 @@ pub fn write(
     snapshots::write(replica.machine(), &replica.checkpoint(), cluster, store)
 }
 
-/// Restores a replica from a snapshot. All engines must reject the same orders: the limits that decide that come from the
-/// snapshot under rules 4, and must be the same before. Reserved memory may differ.
+/// Restores a replica from a snapshot.
+///
+/// All engines must reject the same orders. Since rules version 4, limits that affect rejections are
+/// therefore taken from the snapshot; under earlier rules, `limits` must match them. Limits that only reserve
+/// memory may differ.
 pub fn read<R: Read>(
     snapshot: SnapshotReader<R>,
     limits: Limits,
@@ -94,8 +97,8 @@ pub fn read<R: Read>(
     Ok(snapshots::read::<Exchange>(snapshot, &limits, cluster)?.into())
 }
 
-/// Restores a replica from the newest snapshot that this engine can use. `told` receives the number of each skipped
-/// one, and the reason. Each file is read once.
+/// Restores a replica from the newest usable snapshot, reading each file at most once. `told` is called with
+/// the sequence number and the reason for each snapshot that is skipped.
 pub fn newest(
     store: &SnapshotStore,
     limits: Limits,

@@ -1,10 +1,10 @@
-//! Confirms that data which an earlier process left in the page cache has reached the disk: it is synced, and
-//! then read back from the disk.
+//! Verifies that data left in the page cache by an earlier process has reached the disk, by syncing it and
+//! reading it back with direct I/O.
 //!
-//! After a failed sync Linux marks the pages that it could not write as clean. It serves them as long as they
-//! are cached, a later sync does not report them, and the disk never gets them: a direct read returns their
-//! former content or, on newer kernels, an error. So a journal that is verified through the cache can be whole
-//! there and damaged on the disk. Such data is written again from the cache, which still has it.
+//! After a failed sync, Linux marks the unwritten pages as clean. They are served from the cache but never
+//! written, and a later sync reports no error. A direct read returns their old content or, on newer kernels,
+//! an error. A journal can therefore look intact through the cache while it is damaged on disk. This module
+//! rewrites such data from the cached copy.
 
 use crate::disk_reader::{ALIGNMENT, DiskReader, fill};
 use crate::error::{JournalError, io_at};
@@ -17,12 +17,12 @@ use std::path::{Path, PathBuf};
 /// Number of bytes compared at once.
 const COMPARE_LEN: usize = 1 << 20;
 
-/// Syncs the files of a journal that may contain unconfirmed data, and compares them with the disk. If the
-/// disk lacks anything that the cache shows, a sync has failed, and other pages may be lost in both: that is
-/// recorded in the directory.
+/// Syncs the journal files that may hold unsynced data, and compares their cached contents with the disk. A
+/// difference reveals an earlier failed sync. That failure is recorded in the `SYNCED` file, because other
+/// pages may have been lost from both cache and disk.
 ///
 /// # Errors
-/// The disk refuses the data. That is recorded too, for the next process.
+/// The data cannot be written to disk. This failure is also recorded for the next process.
 pub(crate) fn confirm(dir: &Path, synced: Option<u64>) -> Result<(), JournalError> {
     for path in unconfirmed(dir, synced.unwrap_or(0))? {
         confirm_file(&path, &|| watermark::note_failed_sync(dir)).map_err(|error| {
@@ -33,7 +33,8 @@ pub(crate) fn confirm(dir: &Path, synced: Option<u64>) -> Result<(), JournalErro
     Ok(())
 }
 
-/// The segment that holds this number, all later ones, and the small files beside them.
+/// Lists the files that may hold unsynced data: the segment containing record `synced`, all later segments,
+/// and the watermark and seal files.
 fn unconfirmed(dir: &Path, synced: u64) -> Result<Vec<PathBuf>, JournalError> {
     let segments = files::list(dir)?;
     let confirmed = segments.partition_point(|(first, _)| *first <= synced).saturating_sub(1);
@@ -42,8 +43,8 @@ fn unconfirmed(dir: &Path, synced: u64) -> Result<Vec<PathBuf>, JournalError> {
     Ok(segments.chain(beside.into_iter().filter(|path| path.is_file())).collect())
 }
 
-/// Syncs one file. If the disk does not hold all of it, `differs` is called, and the file is written again
-/// into new blocks: the file system may wrongly take the old ones for written, or for never written.
+/// Syncs one file and compares it with the disk. On a mismatch, calls `differs` and rewrites the file into
+/// new blocks, because the file system may be wrong about whether the old blocks were written.
 fn confirm_file(path: &Path, differs: &dyn Fn()) -> io::Result<()> {
     File::open(path)?.sync_data()?;
     let found = compare_with_disk(path)?;
@@ -52,7 +53,8 @@ fn confirm_file(path: &Path, differs: &dyn Fn()) -> io::Result<()> {
     }
     differs();
     if found.is_unreadable {
-        // No whole copy can be made. The following scan of the journal reports the damage.
+        // Part of the file is unreadable, so it cannot be rewritten. The journal scan that follows reports
+        // the damage.
         return Ok(());
     }
     files::replace_by_copy(path)?;
@@ -67,7 +69,7 @@ fn confirm_file(path: &Path, differs: &dyn Fn()) -> io::Result<()> {
 struct Comparison {
     /// The cache has data for which the disk returns other bytes, or an error.
     differs: bool,
-    /// Some data is in neither.
+    /// Some data cannot be read from either the cache or the disk.
     is_unreadable: bool,
 }
 
@@ -77,7 +79,7 @@ fn compare_with_disk(path: &Path) -> io::Result<Comparison> {
     Ok(compare(|to, at| fill(&cached, to, at), |expected, at| Ok(disk.read(&mut buffer, at)? == expected)))
 }
 
-/// Reads a file piece by piece through the cache, and asks for each piece whether the disk holds it.
+/// Reads a file in chunks through the page cache, and checks each chunk against the disk with `disk_holds`.
 fn compare(
     mut read_cached: impl FnMut(&mut [u8], u64) -> io::Result<usize>,
     mut disk_holds: impl FnMut(&[u8], u64) -> io::Result<bool>,
@@ -117,7 +119,8 @@ mod tests {
 
     #[test]
     fn cached_data_that_the_disk_cannot_read_differs() {
-        // A file of three pieces, of which at most one is unreadable through the cache, and one on the disk.
+        // Simulates a file of three chunks. `cache` and `disk` select the chunk, if any, whose cached or
+        // direct read fails.
         let with_errors_in = |cache: Option<u64>, disk: Option<u64>| {
             let check = |bad: Option<u64>, at: u64| {
                 if bad == Some(at / COMPARE_LEN as u64) {

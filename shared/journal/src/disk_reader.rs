@@ -11,7 +11,7 @@ use std::path::Path;
 /// Direct reads need buffers and offsets with this alignment, in bytes.
 pub(crate) const ALIGNMENT: usize = 4096;
 
-/// An open file.
+/// A file opened for reads that bypass the page cache.
 #[derive(Debug)]
 pub(crate) struct DiskReader {
     file: File,
@@ -22,8 +22,9 @@ pub(crate) struct DiskReader {
 impl DiskReader {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let direct = i32::try_from(OFlags::DIRECT.bits()).expect("a flag of open");
-        // Some file systems refuse `O_DIRECT` when a file is opened, others only when it is read. A first page
-        // that the disk cannot read is no such refusal: dropping it from the cache would lose its only copy.
+        // Probe with a read, because some file systems reject `O_DIRECT` only then rather than on open. Do
+        // not treat `EIO` as lack of support: the fallback would evict the page from the cache, which may
+        // hold its only good copy.
         let mut probe = vec![0; 2 * ALIGNMENT];
         let reads_directly = |file: &File| match file.read_at(&mut aligned(&mut probe)[..ALIGNMENT], 0) {
             Ok(_) => true,
@@ -35,11 +36,13 @@ impl DiskReader {
         }
     }
 
-    /// Reads from this offset, which is aligned: as many bytes as the buffer has, less [`ALIGNMENT`].
+    /// Reads up to `buffer.len()` minus [`ALIGNMENT`] bytes from the aligned offset `at`. The spare bytes are
+    /// used to align the buffer.
     pub(crate) fn read<'a>(&self, buffer: &'a mut [u8], at: u64) -> io::Result<&'a [u8]> {
         let len = buffer.len() - ALIGNMENT;
         if !self.is_direct {
-            // This drops clean pages only, and synced pages are clean.
+            // Evict the range to force a disk read. Only clean pages are evicted, which includes all synced
+            // ones.
             fadvise(&self.file, at, NonZeroU64::new(len as u64), Advice::DontNeed)?;
         }
         let buffer = &mut aligned(buffer)[..len];
@@ -54,7 +57,8 @@ pub(crate) fn aligned(buffer: &mut [u8]) -> &mut [u8] {
     &mut buffer[skip..]
 }
 
-/// Reads until the buffer is full or the file ends. The unaligned rest of a file comes with one read.
+/// Reads until the buffer is full or the file ends. A read of unaligned length is taken as the end of the
+/// file.
 pub(crate) fn fill(file: &File, buffer: &mut [u8], at: u64) -> io::Result<usize> {
     let mut filled = 0;
     while filled < buffer.len() {

@@ -10,17 +10,17 @@ use wire::{Chain, Epoch, FrameError};
 /// Why a journal could not be opened, written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// The operating system refused a call.
+    /// A system call failed.
     #[error("cannot {doing} {}: {source}", path.display())]
     Io {
         /// The attempted action.
         doing: &'static str,
         /// The file or directory.
         path: PathBuf,
-        /// The system's error.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The disk has no room for a whole segment. Nothing was written, and the call may be repeated.
+    /// There is not enough disk space for a new segment. Nothing was written, and the call may be retried.
     #[error(
         "no space for the next segment of {bytes} bytes in {}: free space on this disk (or raise the quota), then try \
          again; nothing was lost and nothing was half written",
@@ -71,7 +71,7 @@ pub enum JournalError {
         /// The fault.
         fault: HeaderFault,
     },
-    /// A segment of another cluster.
+    /// A segment belongs to another cluster.
     #[error(
         "{} belongs to cluster {found:016x}, not to {expected:016x}: the directory or the cluster's name is the wrong one",
         file.display()
@@ -79,22 +79,22 @@ pub enum JournalError {
     OtherCluster {
         /// The segment.
         file: PathBuf,
-        /// The cluster in its header.
+        /// The cluster id in the segment's header.
         found: u64,
         /// The expected cluster.
         expected: u64,
     },
-    /// A segment of the other stream.
+    /// A segment holds events where frames were expected, or vice versa.
     #[error("{} holds {found}, not {expected}: the directory is the wrong one", file.display())]
     OtherStream {
         /// The segment.
         file: PathBuf,
-        /// The stream in its header.
+        /// The stream named in the segment's header.
         found: Stream,
         /// The expected stream.
         expected: Stream,
     },
-    /// A segment whose file is not as long as its header says.
+    /// A segment's file length differs from the length in its header.
     #[error(
         "{} has {have} bytes where its header says {need}: it was cut or copied in part; restore it from another logger",
         file.display()
@@ -102,7 +102,7 @@ pub enum JournalError {
     Short {
         /// The segment.
         file: PathBuf,
-        /// Its length, in bytes.
+        /// The file's actual length, in bytes.
         have: u64,
         /// The length in its header, in bytes.
         need: u64,
@@ -116,12 +116,12 @@ pub enum JournalError {
     MissingSegment {
         /// The segment after the missing one.
         file: PathBuf,
-        /// The expected number.
+        /// The sequence number of the first missing record.
         expected: u64,
-        /// The number found.
+        /// The sequence number at which `file` starts.
         found: u64,
     },
-    /// An invalid record that is not part of a torn end.
+    /// A record is invalid, and a torn write at the end of the journal cannot explain it.
     #[error(
         "{}: damage at offset {offset}, number {number}: {fault}. {why}. Set this directory aside and restore it from \
          another logger; deleting segments by hand would lose history",
@@ -130,16 +130,16 @@ pub enum JournalError {
     Damaged {
         /// The segment.
         file: PathBuf,
-        /// Offset in it, in bytes.
+        /// The record's byte offset in the segment.
         offset: u64,
-        /// The expected number.
+        /// The sequence number expected at that offset.
         number: u64,
         /// What is wrong.
         fault: RecordFault,
-        /// Why it is not a torn end.
+        /// Why the fault cannot be a torn write.
         why: &'static str,
     },
-    /// The journal ends before the last synced number.
+    /// The journal ends before the sync watermark, so synced records have been lost.
     #[error(
         "{} ends with number {last}, but {synced} was synced: the disk lost what it had confirmed. Replace the disk and \
          restore this directory from another logger",
@@ -148,26 +148,26 @@ pub enum JournalError {
     LostTail {
         /// The last segment.
         file: PathBuf,
-        /// The last valid number.
+        /// The sequence number of the last valid record.
         last: u64,
-        /// The last number that the disk had confirmed.
+        /// The sequence number of the last record known to have been synced.
         synced: u64,
     },
-    /// A segment does not end where its seal says.
+    /// A sealed segment is missing, or no longer holds the range of records listed in its seal.
     #[error(
         "{} was sealed with the numbers {first} to {last}, and these are not in one segment any more: it was changed or removed. Set \
          this directory aside and restore it from another logger",
         file.display()
     )]
     Unsealed {
-        /// The segment, or its missing file.
+        /// The segment's path, which may no longer exist.
         file: PathBuf,
-        /// The first sealed number.
+        /// The first sequence number covered by the seal.
         first: u64,
-        /// The last sealed number.
+        /// The last sequence number covered by the seal.
         last: u64,
     },
-    /// A segment whose records are valid but differ from the sealed ones.
+    /// A segment's records are valid, but their hash differs from the one stored in its seal.
     #[error(
         "{}: numbers {first} to {last} are intact, but not what was sealed: the hash of them is {found} and was {sealed}. This \
          segment was rewritten: compare this directory with another logger's",
@@ -176,24 +176,24 @@ pub enum JournalError {
     Rewritten {
         /// The segment.
         file: PathBuf,
-        /// Its first number.
+        /// The sequence number of the segment's first record.
         first: u64,
-        /// Its last number.
+        /// The sequence number of the segment's last record.
         last: u64,
         /// The hash in the seal.
         sealed: Digest,
-        /// The hash of its records.
+        /// The hash of the segment's current records.
         found: Digest,
     },
-    /// A message that cannot be appended. Nothing was written.
+    /// A message was rejected as invalid or out of sequence. Nothing was written.
     #[error("number {number} was not appended: {fault}")]
     Refused {
-        /// The expected number.
+        /// The next sequence number that the journal expects.
         number: u64,
         /// The fault in the message.
         fault: RecordFault,
     },
-    /// A sync or a truncation failed. The contents of the disk are unknown, so nothing is written any more.
+    /// A sync or truncation failed. The on-disk state is unknown, so the journal rejects all further writes.
     #[error(
         "writing {} failed ({reason}) and the journal accepts no more writes: check the disk, restart this node, and let it verify \
          what is there",
@@ -205,25 +205,25 @@ pub enum JournalError {
         /// The first failure.
         reason: String,
     },
-    /// A truncation to a number that the journal does not hold.
+    /// The requested truncation point is outside the journal.
     #[error("cannot truncate after number {number}: the journal holds {first} to {last}")]
     Truncation {
-        /// The requested last number.
+        /// The sequence number of the last record to keep.
         number: u64,
-        /// The first number held.
+        /// The sequence number of the journal's first record.
         first: u64,
-        /// The last number held.
+        /// The sequence number of the journal's last record.
         last: u64,
     },
 }
 
-/// Faults of a segment's header.
+/// Why a segment's header is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderFault {
     /// Only zeros: the header was never written.
     #[error("the header is empty")]
     Empty,
-    /// It does not begin with the magic bytes.
+    /// The header does not start with the magic bytes.
     #[error("this is not a journal segment")]
     Magic,
     /// The checksum does not match.
@@ -235,13 +235,13 @@ pub enum HeaderFault {
         /// The version in the header.
         found: u16,
     },
-    /// No such stream, a length out of range, or a first number of zero.
+    /// The header has an unknown stream, an invalid segment length, or a first sequence number of zero.
     #[error("the header names an unknown stream, an impossible length or an impossible first number")]
     Field,
     /// File name and header disagree.
     #[error("the header says that it begins with number {found}, which does not match the file name")]
     Name {
-        /// The first number in the header.
+        /// The first sequence number according to the header.
         found: u64,
     },
     /// The segment does not continue the previous one.
@@ -249,18 +249,18 @@ pub enum HeaderFault {
     NotContinued,
 }
 
-/// Faults of a record.
+/// Why a record is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordFault {
     /// The message itself is not valid.
     #[error("{0}")]
     Message(#[from] FrameError),
-    /// The number is not the next one.
+    /// The record is out of sequence.
     #[error("expected number {expected}, found {found}")]
     Number {
-        /// The next number.
+        /// The expected sequence number.
         expected: u64,
-        /// The number in the message.
+        /// The sequence number in the message.
         found: u64,
     },
     /// The epoch is lower than the previous one.
@@ -271,10 +271,10 @@ pub enum RecordFault {
         /// The epoch in the frame.
         found: Epoch,
     },
-    /// The frame was not stamped after the previous one.
+    /// The frame's hash chain does not continue from the previous frame.
     #[error("the chain breaks: the frame does not continue {before:?}, another history was stamped here")]
     ChainBreaks {
-        /// The previous chain.
+        /// The previous frame's chain hash.
         before: Chain,
     },
     /// The record would end beyond its segment.
@@ -283,13 +283,13 @@ pub enum RecordFault {
     /// The bytes between the message and the next multiple of eight are not zero.
     #[error("its padding is not zero")]
     Padding,
-    /// A length of zero with bytes behind it.
+    /// No record starts here (its length is zero), although data follows or a record is expected.
     #[error("there is no record here, but bytes after it")]
     Hole,
-    /// The segment ends early, and another one follows.
+    /// There is a gap between this segment's last record and the next segment's first.
     #[error("the segment ends here, and the next one begins with number {next_first}")]
     EndsEarly {
-        /// The first number of the next segment.
+        /// The sequence number at which the next segment starts.
         next_first: u64,
     },
     /// The segment's header was never written.
@@ -298,14 +298,14 @@ pub enum RecordFault {
 }
 
 impl RecordFault {
-    /// Whether this is a complete message of a wire version that this build does not read. A torn write
-    /// leaves zeros there.
+    /// Whether the record has an older wire version that this build cannot read. A torn write cannot cause
+    /// this, because it would leave the version zero.
     pub(crate) fn is_of_another_version(&self) -> bool {
         matches!(self, Self::Message(FrameError::Version { found }) if (1..VERSION).contains(found))
     }
 }
 
-/// Adds the attempted action and the path to an error of the system.
+/// Returns a `map_err` closure that adds the attempted action and the path to an I/O error.
 pub(crate) fn io_at<'a>(doing: &'static str, path: &'a Path) -> impl FnOnce(io::Error) -> JournalError + 'a {
     move |source| JournalError::Io { doing, path: path.to_path_buf(), source }
 }

@@ -1,8 +1,8 @@
-//! The file system of a directory: its type, and an identity that changes when it is mounted again.
+//! Detects a directory's file system type, and whether the file system has been remounted.
 //!
-//! Data that a process has written survives its death in the kernel's page cache, which lives as long as the
-//! file system is mounted. A file system that shut down after an I/O error and was mounted again has only the
-//! synced data, even if the host was never restarted.
+//! Unsynced writes survive a process crash in the page cache, but only while the file system stays mounted.
+//! If it shuts down after an I/O error and is mounted again, only synced data remains, even though the host
+//! never rebooted.
 
 use rustix::fs::{AtFlags, CWD, StatxFlags, major, minor, statfs, statvfs, statx};
 use rustix::io::{ReadWriteFlags, preadv2};
@@ -32,12 +32,12 @@ pub enum FileSystem {
 }
 
 impl FileSystem {
-    /// The file system of an existing path.
+    /// Detects the type of the file system that holds an existing path.
     ///
     /// # Errors
-    /// The system refuses the call.
+    /// `statfs` fails.
     pub fn of(path: &Path) -> io::Result<Self> {
-        // The number has 32 bits and is sign-extended on some machines.
+        // The magic number has 32 bits but is sign-extended on some platforms.
         let magic = statfs(path)?.f_type as u64 & 0xFFFF_FFFF;
         Ok(match magic {
             0xEF53 => Self::Ext4,
@@ -48,7 +48,7 @@ impl FileSystem {
         })
     }
 
-    /// The reason not to store a journal on it, if there is one.
+    /// Returns a warning if this file system is a poor choice for a journal.
     #[must_use]
     pub fn drawback(self) -> Option<&'static str> {
         match self {
@@ -80,13 +80,12 @@ impl fmt::Display for FileSystem {
     }
 }
 
-/// Identifies the mounted file system of this path. No other mount has the same identity until the host
-/// restarts, even if the same disk is mounted again. Containers and bind mounts see the same identity. `None`
-/// if the kernel offers none.
+/// Returns an id for the current mount of the file system that holds `path`, or `None` if the kernel provides
+/// none. The id is not reused until the host reboots, even if the same disk is mounted again.
 ///
-/// The kernel creates a directory in sysfs for each mounted ext4, XFS and btrfs, removes it with the last
-/// mount, and never reuses its inode number. Other file systems are identified by their mount, which also
-/// changes when a container restarts.
+/// For ext4, XFS and btrfs, the id is the inode number of the sysfs directory that the kernel creates on
+/// mount and removes on the last unmount. Containers and bind mounts all see the same id. Other file systems
+/// use the mount id, which also changes when a container restarts.
 #[must_use]
 pub fn mount_identity(path: &Path) -> Option<String> {
     let directory = match FileSystem::of(path).ok()? {
@@ -105,15 +104,15 @@ pub fn mount_identity(path: &Path) -> Option<String> {
     (found.stx_mask & UNIQUE_MOUNT_ID != 0).then(|| format!("mount {}", found.stx_mnt_id))
 }
 
-/// The directory in sysfs with the name of the path's block device.
+/// Returns the subdirectory of the sysfs directory `all` that is named after the path's block device.
 fn of_device(all: &str, path: &Path) -> Option<PathBuf> {
     let device = std::fs::metadata(path).ok()?.dev();
     let link = std::fs::read_link(format!("/sys/dev/block/{}:{}", major(device), minor(device))).ok()?;
     Some(Path::new(all).join(link.file_name()?))
 }
 
-/// The directory in sysfs of a btrfs, which may have several devices. It is named by the UUID, of which
-/// `statvfs` reports a part.
+/// Finds the sysfs directory of a btrfs file system. Since btrfs can span several devices, the directory is
+/// named by UUID; it is matched against the folded UUID that `statvfs` reports.
 fn of_btrfs(path: &Path) -> Option<PathBuf> {
     let wanted = statvfs(path).ok()?.f_fsid as u32; // the lower half: the upper one differs between subvolumes
     let mut found = std::fs::read_dir("/sys/fs/btrfs").ok()?.filter_map(|entry| {
@@ -124,7 +123,7 @@ fn of_btrfs(path: &Path) -> Option<PathBuf> {
     found.next().is_none().then_some(only)
 }
 
-/// Combines the first and the third word of a UUID, as btrfs does for `statvfs`.
+/// XORs the first and third 32-bit words of a UUID, as btrfs does to compute `f_fsid`.
 fn folded(uuid: &str) -> Option<u32> {
     let digits: String = uuid.chars().filter(|letter| *letter != '-').collect();
     let word = |at: usize| u32::from_str_radix(digits.get(at * 8..at * 8 + 8)?, 16).ok();

@@ -1,4 +1,4 @@
-//! Files of a journal's directory: names, the lock, and allocation of all blocks before a file is written.
+//! File operations in a journal's directory: segment naming, locking and block preallocation.
 
 use crate::error::{JournalError, io_at};
 use crate::file_system::FileSystem;
@@ -22,13 +22,13 @@ pub(crate) fn segment_path(dir: &Path, first: u64) -> PathBuf {
     dir.join(format!("{first:020}{SUFFIX}"))
 }
 
-/// Directory for archived segments within the journal's.
+/// The journal's subdirectory for archived segments.
 pub(crate) const ARCHIVE: &str = "archive";
-/// A link in the archive to its continuation, usually on another disk.
+/// The symlink in `archive/` that points to long-term storage, usually on another disk.
 pub(crate) const STORE: &str = "store";
 
-/// The directories with segments of a journal. A segment only moves from one to the next, so a reader that looks in this order
-/// finds it.
+/// Returns the directories that can hold segments: live, archive and long-term store. Segments only move
+/// forward through this list, so searching in this order cannot miss one that is being moved.
 pub(crate) fn places(dir: &Path) -> [PathBuf; 3] {
     let archive = dir.join(ARCHIVE);
     let store = archive.join(STORE);
@@ -47,13 +47,14 @@ pub(crate) fn find_segment(dir: &Path, first: u64) -> Option<PathBuf> {
     places(dir).iter().map(|place| segment_path(place, first)).find(|path| path.is_file())
 }
 
-/// Number of a segment's first record, from its file name; `None` for other files.
+/// Parses the first sequence number from a segment's file name. Returns `None` for other files.
 pub(crate) fn first_number(path: &Path) -> Option<u64> {
     let digits = path.file_name()?.to_str()?.strip_suffix(SUFFIX)?;
     if digits.len() == 20 { digits.parse().ok() } else { None }
 }
 
-/// The segments of a directory by first number, ascending. Other files are ignored.
+/// Lists a directory's segments as (first sequence number, path), in ascending order. Other files are
+/// ignored.
 pub(crate) fn list(dir: &Path) -> Result<Vec<(u64, PathBuf)>, JournalError> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(dir).map_err(io_at("list", dir))? {
@@ -64,7 +65,7 @@ pub(crate) fn list(dir: &Path) -> Result<Vec<(u64, PathBuf)>, JournalError> {
     Ok(found)
 }
 
-/// The first numbers of all segments, including archived ones.
+/// Returns the first sequence number of every segment, including archived ones.
 pub(crate) fn firsts(dir: &Path) -> Result<BTreeSet<u64>, JournalError> {
     let mut firsts = BTreeSet::new();
     for place in places(dir).iter().filter(|place| place.is_dir()) {
@@ -143,7 +144,7 @@ pub(crate) fn file_id(path: &Path) -> io::Result<(u64, u64)> {
     Ok((found.dev(), found.ino()))
 }
 
-/// A spare segment: allocated and mapped, without a header and without a segment's name.
+/// A preallocated and mapped file that becomes the next segment once it is given a header and renamed.
 #[derive(Debug)]
 pub(crate) struct SpareSegment {
     pub(crate) path: PathBuf,
@@ -154,8 +155,8 @@ pub(crate) struct SpareSegment {
 }
 
 impl SpareSegment {
-    /// Creates a spare segment with all of its blocks, so that no later write to the map can find the disk
-    /// full.
+    /// Creates a spare segment and allocates all its blocks, so that a later write through the map cannot run
+    /// out of disk space.
     pub(crate) fn prepare(dir: &Path, segment_len: u64, serial: u64) -> Result<Self, JournalError> {
         let path = dir.join(format!("{serial}{SPARE_SUFFIX}"));
         let file = File::options()
@@ -231,7 +232,7 @@ pub(crate) fn open_to_write(path: &Path) -> Result<File, JournalError> {
     Ok(file)
 }
 
-/// Replaces a file that no process has open by a copy with blocks of its own.
+/// Atomically replaces a file with a copy in newly allocated blocks. No process may have the file open.
 pub(crate) fn replace_by_copy(path: &Path) -> io::Result<()> {
     let copy = path.with_extension("copy");
     match std::fs::remove_file(&copy) {
@@ -244,7 +245,8 @@ pub(crate) fn replace_by_copy(path: &Path) -> io::Result<()> {
 }
 
 fn allocate_holes(file: &File, len: u64) -> io::Result<()> {
-    // XFS shares blocks between copies and can undo that. Other file systems refuse that flag.
+    // First fill any holes, then unshare blocks that XFS has reflinked with a copy. Other file systems reject
+    // `UNSHARE_RANGE`, which is ignored.
     for flags in [FallocateFlags::empty(), FallocateFlags::UNSHARE_RANGE] {
         loop {
             match fallocate(file, flags, 0, len) {
@@ -257,11 +259,11 @@ fn allocate_holes(file: &File, len: u64) -> io::Result<()> {
     Ok(())
 }
 
-/// Copies a file into blocks that are allocated before the first write, and syncs it. (`std::fs::copy` lets
-/// both files share blocks if the file system can.) `to` must not exist.
+/// Copies a file into preallocated blocks and syncs it. Unlike `std::fs::copy`, this never shares blocks
+/// between the two files. `to` must not exist.
 ///
 /// # Errors
-/// The system refuses a call. `to` may then exist in part.
+/// A system call fails. A partial copy may be left at `to`.
 pub fn copy_allocated(from: &Path, to: &Path) -> io::Result<()> {
     let source = File::open(from)?;
     let target = File::options().read(true).write(true).create_new(true).open(to)?;
@@ -289,7 +291,7 @@ fn allocate(file: &File, len: u64) -> std::io::Result<()> {
         match fallocate(file, FallocateFlags::empty(), 0, len) {
             Ok(()) => return Ok(()),
             Err(Errno::INTR) => {}
-            // Not supported by this file system: writing zeros allocates blocks as well.
+            // This file system lacks `fallocate`, so allocate the blocks by writing zeros.
             Err(Errno::OPNOTSUPP | Errno::NOSYS) => break,
             Err(errno) => return Err(errno.into()),
         }

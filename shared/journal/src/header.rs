@@ -18,9 +18,9 @@ const _: () = assert!(HEADER_LEN == 64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Stream {
-    /// The sequenced commands: the history.
+    /// The sequenced commands, which are the source of truth.
     Frames = 1,
-    /// The committed events: derived from the history.
+    /// The events produced by executing committed commands.
     Events = 2,
 }
 
@@ -36,13 +36,13 @@ impl fmt::Display for Stream {
 /// Contents of a segment's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// The stream of the records.
+    /// Whether the segment holds frames or events.
     pub stream: Stream,
-    /// The cluster: [`wire::cluster_id`] of its name.
+    /// The cluster id, which is the [`wire::cluster_id`] of the cluster's name.
     pub cluster: u64,
     /// Length of the whole file, in bytes.
     pub segment_len: u64,
-    /// Position of the record before the first one. Epoch and chain are zero for events.
+    /// The position of the record that precedes this segment. Epoch and chain are zero for events.
     pub before: Position,
 }
 
@@ -63,7 +63,7 @@ struct Layout {
 }
 
 impl Header {
-    /// Number of the first record.
+    /// The sequence number of the segment's first record.
     #[must_use]
     pub fn first(&self) -> u64 {
         self.before.seq.0 + 1
@@ -128,7 +128,7 @@ impl Header {
     }
 }
 
-/// Whether a segment may have this length: whole pages, and offsets in 32 bits.
+/// Whether `len` is a valid segment length: a whole number of pages, with offsets that fit in 32 bits.
 pub(crate) fn is_segment_len(len: u64) -> bool {
     (MIN_SEGMENT_LEN..=MAX_SEGMENT_LEN).contains(&len) && len.is_multiple_of(MIN_SEGMENT_LEN)
 }

@@ -1,7 +1,8 @@
-//! Reads a journal beside its writer, for services that send history to other nodes: a range of frames ([`History`]), everything
-//! from a record on ([`Tail`]), or events of single sessions ([`reports()`]).
+//! Reads a journal concurrently with its writer, to serve history to other nodes. [`History`] reads a range
+//! of frames, [`Tail`] follows a growing journal, and [`reports()`] finds the events of individual client
+//! sessions.
 //!
-//! Readers take no lock and map nothing. Archived segments are read like the others.
+//! Readers take no locks and use no memory maps. Archived segments are included transparently.
 
 use crate::error::{JournalError, RecordFault, io_at};
 use crate::files;
@@ -15,7 +16,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use wire::{Event, Frame, MAX_MESSAGE_LEN, Outbound, Position, ReportSeq, SessionId, prelude};
 
-/// The most bytes that are read and returned at once.
+/// The maximum number of bytes read and returned at once.
 pub(crate) const PIECE_LEN: usize = 1 << 20;
 
 /// Why a range of frames cannot be read.
@@ -42,24 +43,25 @@ pub enum HistoryError {
     Journal(#[from] JournalError),
 }
 
-/// Reads the records after one position up to and including another, from a log that holds both.
+/// Reads the log's frames in the range (`after`, `upto`].
 ///
-/// The records were verified when they were written or when the log was opened. Here only both positions and
-/// the continuity of numbers are checked; the receiver checks checksums and the chain.
+/// The frames were verified when they were written or when the log was opened. This reader checks only the
+/// two end positions and that sequence numbers are consecutive. The receiver verifies checksums and the hash
+/// chain.
 #[derive(Debug)]
 pub struct History {
     dir: PathBuf,
     cursor: SegmentCursor,
-    /// The last requested number.
+    /// The sequence number of the last frame to read.
     upto: u64,
     buffer: Vec<u8>,
 }
 
 impl History {
-    /// Finds both positions. `after` may be [`Position::GENESIS`].
+    /// Opens the range (`after`, `upto`]. `after` may be [`Position::GENESIS`].
     ///
     /// # Errors
-    /// The log does not hold one of them, including its chain, or cannot be read.
+    /// The log does not contain both positions with matching chain hashes, or cannot be read.
     pub fn open(dir: &Path, after: Position, upto: Position) -> Result<Self, HistoryError> {
         let mut buffer = vec![0; PIECE_LEN];
         locate(dir, upto, &mut buffer)?;
@@ -87,7 +89,7 @@ impl History {
             if bytes > 0 {
                 return Ok(Some(&self.buffer[..bytes]));
             }
-            // The segment has no more records: the next one must continue.
+            // This segment is exhausted, so another one must start at the next sequence number.
             let next = self.cursor.next;
             let ended = self.cursor.segment.header.first() == next;
             let following = if ended { None } else { SegmentFile::open(&self.dir, next, Stream::Frames)? };
@@ -101,10 +103,10 @@ impl History {
     }
 }
 
-/// Checks that a log holds this position, including its chain.
+/// Checks that the log contains `position`, with a matching chain hash.
 ///
 /// # Errors
-/// The log does not hold the position, or cannot be read.
+/// The log does not contain the position, or cannot be read.
 pub fn holds(dir: &Path, position: Position) -> Result<(), HistoryError> {
     locate(dir, position, &mut vec![0; PIECE_LEN]).map(|_| ())
 }
@@ -148,29 +150,30 @@ pub(crate) struct SegmentCursor {
     offset: u64,
     /// Number of the next record.
     next: u64,
-    /// Whether the kernel may read more than is asked for.
+    /// Whether kernel read-ahead is still enabled for the file.
     reads_ahead: bool,
-    /// The journal's directory, if records may be read while they are written.
+    /// The journal's directory, if this cursor can race with the writer. Used to re-read the sync watermark.
     growing: Option<PathBuf>,
     /// The records up to this number are known to be written completely.
     complete: u64,
 }
 
 impl SegmentCursor {
-    /// For records that are known to be written.
+    /// Creates a cursor for records that are known to be completely written. Checksums are not verified.
     pub(crate) fn new(segment: SegmentFile) -> Self {
         let (offset, next) = (HEADER_LEN as u64, segment.header.first());
         Self { offset, next, segment, reads_ahead: true, growing: None, complete: u64::MAX }
     }
 
-    /// For a reader that may reach the end of the journal in `dir`. A read that overlaps a write can return any part of it, so the checksums
-    /// of unsynced records are checked, and a bad one counts as not written yet.
+    /// Creates a cursor that may catch up with the writer of the journal in `dir`. A read that overlaps a
+    /// write can see a partial record, so the cursor verifies the checksums of unsynced records and treats a
+    /// mismatch as not yet written.
     fn to_the_end(segment: SegmentFile, dir: &Path) -> Self {
         Self { growing: Some(dir.into()), complete: synced(dir), ..Self::new(segment) }
     }
 
-    /// For a reader close behind the writer. The kernel keeps pages that it has read ahead as large units, and each sync of the writer would
-    /// write such a unit as a whole.
+    /// Disables read-ahead once the reader has nearly caught up with the writer. The kernel caches read-ahead
+    /// pages in large units (folios), and each of the writer's syncs would then write a whole unit.
     fn stop_reading_ahead(&mut self) {
         if std::mem::take(&mut self.reads_ahead) {
             // If the kernel ignores the advice, only performance suffers.
@@ -183,8 +186,8 @@ impl SegmentCursor {
         self.next
     }
 
-    /// Whether the writer may still append to this segment. It begins another one only if the next record
-    /// does not fit.
+    /// Whether the next record is certain to go into this segment, because even the largest message still
+    /// fits. The writer starts a new segment only when a record does not fit.
     pub(crate) fn may_grow(&self) -> bool {
         self.offset + padded_len(MAX_MESSAGE_LEN) as u64 <= self.segment.header.segment_len
     }
@@ -194,8 +197,8 @@ impl SegmentCursor {
         self.segment.header.first()
     }
 
-    /// Reads complete records up to this number, as many as the segment has and the buffer fits. Returns
-    /// their length in bytes.
+    /// Reads complete records until record `upto`, the end of the segment or the end of the buffer. Returns
+    /// their total length in bytes.
     pub(crate) fn read(&mut self, buffer: &mut [u8], upto: u64) -> Result<usize, JournalError> {
         let filled = self.fill(buffer)?;
         let mut end = 0;
@@ -206,7 +209,8 @@ impl SegmentCursor {
                 break;
             }
             if self.next > self.complete && prelude::check(&bytes[..length]).is_err() {
-                // If it is synced by now, the next read finds it whole, or it is damaged.
+                // The bad checksum may be due to a write in progress. If the record has been synced
+                // meanwhile, read it again: it is then either complete or really damaged.
                 self.complete = self.growing.as_deref().map_or(u64::MAX, synced);
                 if end == 0 && self.next <= self.complete {
                     return self.read(buffer, upto);
@@ -248,7 +252,7 @@ fn synced(dir: &Path) -> u64 {
     crate::watermark::read(dir).unwrap_or(0)
 }
 
-/// Finds a position in the log; the cursor stands behind it.
+/// Finds `position` in the log and returns a cursor just after that frame.
 fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCursor, HistoryError> {
     let not_held = |why: String| HistoryError::NotHeld { position, why };
     let (number, synced) = (position.seq.0, synced(dir));
@@ -264,7 +268,7 @@ fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCu
     if before.seq.0 == number {
         return if before == position { Ok(cursor) } else { Err(not_held(format!("it holds {before}"))) };
     }
-    // A record that was synced and cannot be read is damaged, and must not count as absent.
+    // Report an unreadable record as damaged, not absent, if it is known to have been synced or sealed.
     let is_last = firsts.last() == Some(first);
     let unreadable = |cursor: &SegmentCursor, fault: RecordFault| {
         let is_sealed = |seal: &crate::Seal| seal.first == *first && cursor.next <= seal.last;
@@ -301,29 +305,30 @@ fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCu
     Ok(cursor)
 }
 
-/// Read length in bytes while few new records are expected: room for some records.
+/// The read size in bytes for a reader that has caught up and expects only a few new records.
 const SHORT_READ_LEN: usize = 16 << 10;
 
 const _: () = assert!(SHORT_READ_LEN >= 2 * MAX_MESSAGE_LEN);
 
-/// The length of the next read after one of `asked` bytes has found records of `found` bytes. What a read takes beyond the last record is
-/// zeros, which the kernel has to make and copy, so a reader that keeps up asks for little more than it got.
+/// Chooses the next read size after a read of `asked` bytes contained `found` bytes of records. Reading past
+/// the last record makes the kernel produce and copy zeros, so a reader that keeps up requests only slightly
+/// more than it last found.
 fn next_read_len(found: usize, asked: usize) -> usize {
     let was_full = found + padded_len(MAX_MESSAGE_LEN) > asked;
     let len = if was_full { 4 * asked } else { found + (found / 2).max(MAX_MESSAGE_LEN) };
     len.clamp(SHORT_READ_LEN, PIECE_LEN)
 }
 
-/// Why a journal cannot be followed from a number.
+/// Why a journal cannot be tailed from the requested record.
 #[derive(Debug, thiserror::Error)]
 pub enum TailError {
-    /// The journal no longer holds that record.
+    /// The requested record is older than the journal's first.
     #[error("the journal begins with {first}")]
     Gone {
         /// The first record held, including archived ones.
         first: u64,
     },
-    /// Earlier records are still missing.
+    /// The requested record is beyond the journal's end: records before it have yet to be written.
     #[error("the journal ends with {last}")]
     Awaited {
         /// The last record held; 0 if there is none.
@@ -334,26 +339,26 @@ pub enum TailError {
     Journal(#[from] JournalError),
 }
 
-/// Follows a journal: reads records from one number on, and those that are written later.
+/// Tails a journal: reads from a given record on, including records that are appended later.
 ///
-/// Records were verified when they were written. Of synced records only the continuity of numbers is checked here; the receiver
-/// checks checksums. After a truncation a reader may see other records in the place of those removed, so the
-/// owner of the journal must end all readers then.
+/// Records were verified when they were written. For synced records this reader checks only that sequence
+/// numbers are consecutive; the receiver verifies checksums. The journal's owner must stop all readers after
+/// a truncation, because they could otherwise see new records in place of the removed ones.
 #[derive(Debug)]
 pub struct Tail {
     dir: PathBuf,
     stream: Stream,
     cursor: SegmentCursor,
     buffer: Vec<u8>,
-    /// How many bytes of the buffer are filled at once.
+    /// The size of the next read in bytes, adapted to how much new data is arriving.
     read_len: usize,
 }
 
 impl Tail {
-    /// Finds the record with this number, or the end of the journal if it is the next one.
+    /// Starts reading at record `from`, which may be the next one to be written.
     ///
     /// # Errors
-    /// The record is no longer held, or earlier ones are still missing, or a file cannot be read.
+    /// `from` lies before the journal's start or beyond its end, or a file cannot be read.
     pub fn open(dir: &Path, stream: Stream, from: u64) -> Result<Self, TailError> {
         let firsts = files::firsts(dir)?;
         let Some(first) = firsts.range(..=from).next_back() else {
@@ -400,14 +405,14 @@ impl Tail {
     }
 }
 
-/// A range of one session's events, by their numbers within the session.
+/// A range of one client session's events, identified by their per-session report numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReportRange {
-    /// The session.
+    /// The client session.
     pub session: SessionId,
-    /// The events after this number,
+    /// The exclusive lower bound of the range.
     pub behind: ReportSeq,
-    /// up to and including this one.
+    /// The inclusive upper bound of the range.
     pub upto: ReportSeq,
 }
 
@@ -423,14 +428,15 @@ pub fn last_event(dir: &Path) -> Result<Outbound, JournalError> {
     Ok(Outbound(cursor.next() - 1))
 }
 
-/// Reads these ranges of events, as far as the journal holds them: complete, concatenated, in their order. It
-/// searches from the newest segment back, and stops when every range is complete, which the gapless numbers
-/// of each session show.
+/// Returns those events in the `wanted` ranges that the journal holds, concatenated in journal order.
+///
+/// The search runs backwards from the newest segment. Each session's report numbers have no gaps, so it can
+/// stop as soon as it has found the start of every range.
 ///
 /// # Errors
 /// A file cannot be read, or does not hold the next record.
 pub fn reports(dir: &Path, wanted: &[ReportRange]) -> Result<Vec<u8>, JournalError> {
-    // The missing range of each session: after the first number, up to the second.
+    // For each session, the report numbers still to be found, as (exclusive start, inclusive end).
     let mut missing: BTreeMap<SessionId, (ReportSeq, ReportSeq)> = wanted
         .iter()
         .filter(|reports| reports.behind < reports.upto)
@@ -449,7 +455,7 @@ pub fn reports(dir: &Path, wanted: &[ReportRange]) -> Result<Vec<u8>, JournalErr
     Ok(found.concat())
 }
 
-/// Finds the events of one segment, and reduces or removes the missing ranges.
+/// Returns the wanted events in one segment, and shrinks or removes their ranges in `missing`.
 fn find_in_segment(
     mut cursor: SegmentCursor,
     missing: &mut BTreeMap<SessionId, (ReportSeq, ReportSeq)>,
@@ -470,7 +476,7 @@ fn find_in_segment(
                 && *behind < report
                 && report <= *upto
             {
-                // A damaged event is skipped. The gap in the numbers shows that it is missing.
+                // Skip a damaged event. The receiver can detect the gap in the report numbers.
                 if Event::read(&rest[..length]).is_ok() {
                     found.extend_from_slice(&rest[..length]);
                 }

@@ -1,25 +1,31 @@
-//! The write-ahead log: messages exactly as they were sent, in preallocated, memory-mapped segments.
+//! The write-ahead log. It stores messages exactly as they were sent, in preallocated, memory-mapped segment
+//! files.
 //!
-//! Two streams have a journal each: the sequenced *frames*, which are the history itself, and the committed
-//! *events* derived from it. `docs/internals/log.md` specifies the format byte by byte.
+//! There is one journal for the sequenced *frames*, which are the source of truth, and one for the committed
+//! *events* derived from them. `docs/internals/log.md` specifies the format. A record is *written* once it is
+//! in the page cache, where it survives a process crash, and *synced* once it is on disk.
 //!
-//! One thread writes: [`Journal::open`] verifies everything, [`Journal::append`] copies a message into the
-//! memory map, [`Journal::get`] and [`Journal::iter_from`] read it back. A second thread owns the [`Syncer`]
-//! and repeatedly calls [`Syncer::sync_once`] and [`Syncer::prepare_once`]. The writer waits for it only if a
-//! segment is full and the next one is not prepared.
+//! Two threads share the work, so that appends do not wait for the disk. The writer calls [`Journal::open`]
+//! to verify the journal, [`Journal::append`] to add a message, and [`Journal::get`] or
+//! [`Journal::iter_from`] to read it back. A second thread owns the [`Syncer`] and calls
+//! [`Syncer::sync_once`] and [`Syncer::prepare_once`] in a loop. The writer has to allocate a segment itself
+//! only if the current one fills up before the next is prepared.
 //!
-//! Readers of a directory take no lock, map nothing and change nothing. Verification and dumps use
-//! [`scan()`]; services that send history to other nodes use [`History`], [`Tail`] and [`reports()`].
+//! Other readers take no locks, use no memory maps and change nothing. Verification and dumps use [`scan()`];
+//! services that send history to other nodes use [`History`], [`Tail`] and [`reports()`].
 //!
 //! Invariants:
 //!
-//! - The bytes on disk are the bytes of the message as it was sent.
-//! - A message is appended only if it continues the chain (for events: the numbering).
-//! - A segment is allocated in full before it is used, so a full disk cannot interrupt a write.
-//! - A torn end, which a crash leaves, is cut off. Any other damage is refused until it is repaired from other copies ([`repair`]).
-//! - A failed sync is final: the journal accepts no further message.
-//! - Full segments are sealed in a chain of hashes.
-//! - Nothing is deleted: damaged segments are moved to `damaged/`, dispensable ones to `archive/` and from there to another disk.
+//! - A record's bytes on disk are identical to the message on the wire.
+//! - A frame is appended only if it continues the hash chain, and an event only if it has the next sequence
+//!   number.
+//! - A segment is fully allocated before use, so a full disk cannot interrupt a write.
+//! - A torn tail left by a crash is truncated. With any other damage, the journal refuses to open until it is
+//!   repaired from other copies ([`repair`]).
+//! - A failed sync is fatal: the journal rejects all further messages.
+//! - Each full segment gets a *seal*: a hash of its records, chained to the previous seal.
+//! - History is never deleted. Damaged segments move to `damaged/`; old ones move to `archive/` and from
+//!   there to another disk.
 
 #![deny(unsafe_code)]
 
@@ -60,9 +66,9 @@ pub use writer::{Journal, Records, Stats};
 #[allow(deprecated, reason = "the former names stay usable")]
 pub use {history::Reports, scan::Seen};
 
-/// The smallest segment, in bytes: a page, since segments are mapped.
+/// The minimum segment length in bytes: one page, because segments are memory-mapped.
 pub const MIN_SEGMENT_LEN: u64 = 4096;
-/// The largest segment, in bytes: offsets within a segment have 32 bits.
+/// The maximum segment length in bytes, limited by the 32-bit offsets within a segment.
 pub const MAX_SEGMENT_LEN: u64 = 1 << 31;
 /// The default segment length, in bytes: 64 MiB, more than half a million frames of 100 bytes.
 pub const DEFAULT_SEGMENT_LEN: u64 = 64 << 20;

@@ -1,12 +1,13 @@
-//! Memory maps of segments: the only `unsafe` code of this crate.
+//! Memory maps of segments. This is the only `unsafe` code in the crate.
 //!
-//! The safety of every block here rests on this:
-//! - A file is allocated in full before it is mapped, and this crate never shortens one. So each mapped page
-//!   has its place on the disk, and a full disk cannot raise SIGBUS.
-//! - Only one process writes here: it holds the directory's lock. Within it the map has one owner, the
-//!   journal, and Rust's borrows order writes (`&mut`), also those by system calls, and reads (`&`). The syncing thread neither
-//!   reads nor writes through a map.
-//! - Other processes that follow a live directory read with `pread`; they do not map.
+//! The `unsafe` blocks rely on these invariants:
+//!
+//! - A file is fully allocated before it is mapped, and this crate never shortens one. Every mapped page is
+//!   therefore backed by a disk block, and a full disk cannot raise SIGBUS.
+//! - Only the process that holds the directory's lock writes. Within it, the journal is the map's sole owner,
+//!   so Rust's borrows order its reads (`&`) and writes (`&mut`), including writes made by system calls. The
+//!   syncing thread neither reads nor writes through a map.
+//! - Other processes that follow a live directory use `pread` and do not map the files.
 
 use crate::segment::{messages, padded_len};
 use memmap2::{Mmap, MmapMut, UncheckedAdvice};
@@ -20,36 +21,39 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
 const PAGE_LEN: usize = 4096;
-/// The least and the most bytes that are prepared at once.
+/// The minimum and maximum number of bytes to prefault at once.
 const PREPARE_LEN: std::ops::RangeInclusive<usize> = 2 * PAGE_LEN..=64 << 10;
 
-/// Records of so many bytes together are written by one system call. Pages that are written through the map cost more: each faults, and
-/// each sync has to interrupt the other cores to protect it again.
+/// Batches of at least this many bytes are written with one system call instead of through the map. Mapped
+/// writes cost more per page: each page faults, and each sync must interrupt the other cores to write-protect
+/// it again.
 const MIN_CALL_LEN: usize = 1 << 10;
 
 /// The map of one whole segment.
 #[derive(Debug)]
 pub(crate) enum SegmentMap {
-    /// A full segment of an earlier process.
+    /// A read-only map of a segment that was already full when the journal was opened.
     Read(Mmap),
-    /// The segment that this process writes.
+    /// The active segment, to which records are appended.
     Write(MmapMut, PagesAhead),
-    /// One that it has filled. It keeps its map, since unmapping takes longer than an append may.
+    /// A segment that this process has filled. It stays mapped because unmapping is too slow for the append
+    /// path.
     Full(Arc<MmapMut>),
 }
 
-/// The memory that a full segment takes.
+/// A handle for evicting a full segment from the page cache.
 #[derive(Debug, Default)]
 pub(crate) struct CachedPages(Weak<MmapMut>);
 
 impl CachedPages {
-    /// Gives it back to the system. The segment at this path must be synced. If the kernel ignores this, only performance suffers.
+    /// Evicts the segment at `path`, which must be synced, from the page cache. If the kernel ignores the
+    /// advice, only performance suffers.
     pub(crate) fn release(self, path: &Path) {
-        // The kernel drops no page that is mapped.
+        // Release our mapping's pages first, because the kernel does not evict pages that are still mapped.
         if let Some(map) = self.0.upgrade() {
-            // SAFETY: the map is shared with its file, so a reader gets the same bytes again from there.
+            // SAFETY: this is a shared file mapping, so a later access reloads the same bytes from the file.
             let _ = unsafe { map.unchecked_advise(UncheckedAdvice::DontNeed) };
-            // Such a reader should not wait for each page by itself.
+            // Re-enable read-ahead, so that a later reader does not fault the pages in one at a time.
             let _ = map.advise(memmap2::Advice::Normal);
         }
         if let Ok(file) = File::open(path) {
@@ -58,31 +62,32 @@ impl CachedPages {
     }
 }
 
-/// Prepares pages behind the last record, so that appends through the map do not fault on them.
+/// Prefaults the pages after the last record, so that appends through the map do not fault on them.
 ///
-/// A page that faults when a record reaches it costs the kernel four times as much as one of many that are
-/// written together, which it keeps as one unit. But a sync writes such a unit as a whole, again and again
-/// until it is full. So many pages are prepared together only if much is written between two syncs.
+/// Faulting in a single page costs four times as much as writing it as part of a run, which the kernel caches
+/// as one unit (folio). However, every sync rewrites that whole unit until it is full. Long runs are
+/// therefore prepared only when a lot is written between syncs.
 #[derive(Debug)]
 pub(crate) struct PagesAhead {
     file: File,
     prepared_end: usize,
-    /// The records from here on were written through the map.
+    /// The offset at which the last system-call write ended. Later records were written through the map.
     mapped_from: usize,
 }
 
 impl PagesAhead {
-    /// Prepares the pages of the next record and about `more` bytes behind it.
+    /// Prefaults the pages for `record` and roughly `more` bytes after it. `segment` is the segment's length.
     fn prepare(&mut self, record: Range<usize>, more: usize, segment: usize) {
         static ZEROS: [u8; *PREPARE_LEN.end()] = [0; *PREPARE_LEN.end()];
-        // The page in which the previous record or the header ends is left as it is.
+        // Start at a page boundary, so that the zeros cannot overwrite the previous record or the header.
         let from = self.prepared_end.max(record.start.next_multiple_of(PAGE_LEN));
         let more = more.min(record.start.saturating_sub(self.mapped_from));
         let piece =
             if more < *PREPARE_LEN.start() { PAGE_LEN } else { 1 << more.min(*PREPARE_LEN.end()).ilog2() };
         self.prepared_end = record.end.next_multiple_of(piece).min(segment);
         if piece > PAGE_LEN && from < self.prepared_end {
-            // These bytes are zero already. If the write fails, each page faults when a record reaches it.
+            // These bytes are already zero; the write only populates the page cache. If it fails, the pages
+            // fault in on demand.
             let _ = self.file.write_all_at(&ZEROS[..self.prepared_end - from], from as u64);
         }
     }
@@ -91,17 +96,19 @@ impl PagesAhead {
 impl SegmentMap {
     /// Maps a segment for reading.
     pub(crate) fn read(file: &File) -> io::Result<Self> {
-        // SAFETY: allocated in full, never made shorter, and nobody else writes (see above).
+        // SAFETY: the file is fully allocated and never shortened, and no other process writes to it (see the
+        // module docs).
         unsafe { Mmap::map(file) }.map(Self::Read)
     }
 
     /// Maps a segment for writing.
     pub(crate) fn write(file: &File) -> io::Result<Self> {
-        // The kernel keeps pages that it read ahead as units of many pages, and a sync would write a whole
-        // unit again for each new record: more than eight times the new data. So drop the cached pages and
-        // disable read-ahead. If the kernel ignores the advice, only performance suffers.
+        // Drop the cached pages and disable read-ahead. The kernel caches read-ahead pages in large units,
+        // and a sync would rewrite a whole unit for each new record, amplifying writes more than eightfold.
+        // If the kernel ignores the advice, only performance suffers.
         let _ = fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
-        // SAFETY: allocated in full, never made shorter, and we are the only writer (see above).
+        // SAFETY: the file is fully allocated and never shortened, and this process is its only writer (see
+        // the module docs).
         let map = unsafe { MmapMut::map_mut(file) }?;
         let _ = map.advise(memmap2::Advice::Random);
         Ok(Self::Write(map, PagesAhead { file: file.try_clone()?, prepared_end: 0, mapped_from: 0 }))
@@ -131,7 +138,7 @@ impl SegmentMap {
         self.writable()[range].fill(0);
     }
 
-    /// No further record follows.
+    /// Marks the segment as full, and also returns a handle for evicting its pages later.
     pub(crate) fn finish(self) -> (Self, CachedPages) {
         let Self::Write(map, _) = self else { return (self, CachedPages::default()) };
         let map = Arc::new(map);
@@ -139,12 +146,12 @@ impl SegmentMap {
         (Self::Full(map), pages)
     }
 
-    /// Writes padded records that lie end to end. A process that is killed meanwhile leaves their beginning, so at most the last record is
-    /// torn. See [`SegmentMap::write_record`].
+    /// Writes a batch of contiguous padded records. If the process is killed meanwhile, a prefix of the batch
+    /// remains, so at most the last record is torn. See [`SegmentMap::write_record`].
     pub(crate) fn write_records(&mut self, mut offset: usize, records: &[u8], unsynced: u64) {
         if records.len() >= MIN_CALL_LEN
             && let Self::Write(_, pages) = self
-            // If the call fails, the map takes the same bytes.
+            // If the system call fails, fall back to writing through the map.
             && pages.file.write_all_at(records, offset as u64).is_ok()
         {
             pages.mapped_from = offset + records.len();
@@ -157,11 +164,12 @@ impl SegmentMap {
         }
     }
 
-    /// Writes a record atomically: first everything behind its first eight bytes, then those (checksum,
-    /// length, kind, version) in one store. A process killed in between leaves a length of zero.
+    /// Writes a record atomically with respect to a process crash. The body is copied first, then the leading
+    /// eight bytes (checksum, length, kind, version) in a single store. A crash in between leaves a length of
+    /// zero.
     ///
-    /// Only zeros follow the record. `unsynced` returns the number of bytes that are written and not synced
-    /// yet.
+    /// Everything after the record must be zero. `unsynced` returns the number of written but unsynced bytes,
+    /// which determines how far ahead to prefault.
     pub(crate) fn write_record(&mut self, offset: usize, message: &[u8], unsynced: impl FnOnce() -> u64) {
         let end = offset + message.len();
         if let Self::Write(map, pages) = self
@@ -177,8 +185,9 @@ impl SegmentMap {
             "the caller made room"
         );
         map[offset + 8..offset + message.len()].copy_from_slice(behind);
-        // SAFETY: in bounds and aligned to eight by the assertion (a map begins at a page); the bytes live as long as
-        // the borrow of the map, which is exclusive, so that no other access in this process can race with this one.
+        // SAFETY: the assertion above shows that the pointer is in bounds and 8-byte aligned, since a map
+        // starts on a page boundary. The exclusive borrow of the map keeps the bytes alive and rules out a
+        // racing access in this process.
         let word = unsafe { AtomicU64::from_ptr(map.as_mut_ptr().add(offset).cast::<u64>()) };
         word.store(u64::from_ne_bytes(*first), Ordering::Release);
     }

@@ -1,5 +1,5 @@
-//! Opens a journal for writing: confirms that its data is on the disk, verifies all records, cuts a torn end,
-//! refuses damage, and maps the segments.
+//! Crash recovery when a journal is opened for writing: confirms that its data is on disk, verifies all
+//! records, truncates a torn tail and maps the segments. Any other damage is an error.
 
 use crate::confirm::confirm;
 use crate::error::{JournalError, io_at};
@@ -18,7 +18,7 @@ use std::path::Path;
 use std::sync::Arc;
 use wire::Position;
 
-/// Number of records between two reports of progress.
+/// The number of records between two progress callbacks.
 const RECORDS_PER_REPORT: u64 = 1 << 16;
 
 /// Options for opening a journal.
@@ -30,38 +30,40 @@ pub struct Options {
     pub stream: Stream,
     /// Length of new segments, in bytes. Existing ones keep theirs.
     pub segment_len: u64,
-    /// Whether to create a journal in an empty or missing directory, or to refuse it.
+    /// Whether to create a journal if the directory is empty or missing. If false, opening fails instead.
     pub create: bool,
-    /// Whether this host has lost its page cache since the journal was written (it has another boot id).
-    /// Pages above the synced number may then have reached the disk in any order, so everything from the
-    /// first invalid record on is a torn end. Otherwise valid records behind an invalid one always mean
-    /// damage.
+    /// Whether the page cache has been lost since the journal was written, for example in a reboot.
+    ///
+    /// If so, unsynced pages may have reached the disk in any order, so the first invalid unsynced record
+    /// starts a torn tail even if valid records follow. Otherwise, valid records after an invalid one always
+    /// mean damage.
     pub power_cut: bool,
 }
 
 /// Result of opening a journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Opened {
-    /// The number that the next message must have.
+    /// The sequence number that the next appended message must have.
     pub next: u64,
-    /// Position of the last record; for events only its number. All records are synced.
+    /// The position of the last record; for events, only `seq` is set. Everything up to it is synced.
     pub last_position: Position,
     /// Number of segments.
     pub segments: usize,
     /// Number of records.
     pub records: u64,
-    /// Length of the torn end that was cut, in bytes.
+    /// The length of the torn tail that was truncated, in bytes.
     pub cut_bytes: u64,
-    /// Complete records in the torn end, lost because an earlier page is missing. Only after a power cut.
+    /// The number of intact records discarded because an earlier page was missing. Nonzero only after a power
+    /// cut.
     pub cut_records: u64,
-    /// Complete segments that were cut. Only after a power cut.
+    /// The number of whole segments discarded with the torn tail. Nonzero only after a power cut.
     pub cut_segments: usize,
-    /// The last number that the disk had confirmed before, if known.
+    /// The last record known to have been synced before the journal was opened.
     pub synced_before: Option<u64>,
-    /// Full segments without a seal. The syncing thread seals them.
+    /// The number of full segments that the syncing thread has yet to seal.
     pub unsealed: usize,
-    /// Whether seals are missing: their file is damaged, or does not exist, as in journals of older releases.
-    /// They are computed again from the present contents.
+    /// Whether seals were lost because the seal file is damaged or missing (older releases wrote none). They
+    /// are recomputed from the segments' current contents.
     pub seals_lost: bool,
 }
 
@@ -106,8 +108,8 @@ pub(crate) fn open(
     let lock = Lock::take(dir)?;
     files::remove_spares(dir)?;
     let sealed = seals::read(dir)?;
-    // A segment is sealed only once a later record is synced, and seals are synced themselves. So they may
-    // confirm more than the watermark, which can be old.
+    // The watermark can be stale after a power cut, so consult the seals too. They are durable, and a segment
+    // is sealed only after the record that follows it has been synced.
     let proven = sealed.head().map(|seal| seal.last + 1);
     let synced_before = watermark::read(dir).max(proven);
     confirm(dir, synced_before)?;
@@ -170,12 +172,11 @@ pub(crate) fn open(
     Ok((JournalParts { shared, segments, last }, opened))
 }
 
-/// Makes an empty journal begin after this position; for events only its number counts. Earlier records will never be in it, as
-/// if they had been archived and moved elsewhere.
+/// Makes an empty journal start after `position`; for events, only `seq` is used. Earlier records are treated
+/// as if they had been archived elsewhere. A crash during the call leaves an empty journal.
 ///
 /// # Errors
-/// [`JournalError::NotEmpty`] if it holds records; otherwise those of [`crate::Journal::open`]. A crash in
-/// between leaves an empty journal.
+/// [`JournalError::NotEmpty`] if the journal holds records; otherwise the errors of [`crate::Journal::open`].
 pub fn begin_behind(dir: &Path, options: &Options, position: Position) -> Result<(), JournalError> {
     let _lock = Lock::take(dir)?;
     let expected = Expected { cluster: Some(options.cluster), stream: Some(options.stream) };
@@ -202,8 +203,8 @@ fn create(dir: &Path, options: &Options, before: Position) -> Result<(), Journal
     sync_dir(dir)
 }
 
-/// The full segments without a seal, by first and last number. Checks that sealed ones end where their seal
-/// says.
+/// Returns the (first, last) sequence numbers of the full segments that have no seal yet. Fails if a sealed
+/// segment's range does not match its seal.
 fn unsealed(dir: &Path, scanned: &Scanned, seals: &[Seal]) -> Result<Vec<(u64, u64)>, JournalError> {
     let ended = scanned.found.split_last().map_or(&[][..], |(_, ended)| ended);
     let ended = ended.iter().map(|found| {
@@ -248,8 +249,8 @@ pub(crate) fn begin_segment(
     Ok((MappedSegment { before: header.before, end: HEADER_LEN, index, map, path }, file))
 }
 
-/// Removes everything behind the last valid record, from the end to the front, so that a crash in between
-/// leaves a shorter torn end and never a hole. Returns the number of removed segments.
+/// Removes everything after the last valid record and returns the number of segments deleted. It works
+/// backwards, so that a crash leaves a shorter torn tail rather than a hole.
 fn cut_torn_end(dir: &Path, scanned: &Scanned) -> Result<usize, JournalError> {
     let (Some(stop), Some(found)) = (&scanned.stop, scanned.found.last()) else {
         return Ok(0);

@@ -1,5 +1,5 @@
-//! Segments that leave the journal's directory: complete, sealed ones move to `archive/` and from there to another disk, damaged
-//! ones to `damaged/`. Nothing is deleted.
+//! Moves segments out of the journal's directory. Old sealed segments go to `archive/` and from there to
+//! another disk; damaged ones go to `damaged/`. No data is deleted.
 
 use crate::error::{HeaderFault, JournalError, io_at};
 use crate::files::{self, ARCHIVE, Lock, STORE, list, segment_path, sync_dir};
@@ -14,9 +14,9 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// Refuses a journal that does not begin with record 1, unless the records before it were archived.
+/// Checks that the journal starts at record 1, or that the records before its start were archived.
 ///
-/// `before` is the number before the first record in the directory.
+/// `before` is the sequence number that precedes the first record in the directory.
 ///
 /// # Errors
 /// [`JournalError::MissingSegment`].
@@ -29,13 +29,13 @@ pub fn check_front(dir: &Path, before: u64) -> Result<(), JournalError> {
     Err(JournalError::MissingSegment { file: segment_path(dir, found), expected, found })
 }
 
-/// The last number that may be in the archive.
+/// Reads the `ARCHIVED` watermark: the last record that may have been archived, or 0.
 pub(crate) fn archived(dir: &Path) -> u64 {
     read_kind(dir, ARCHIVED).unwrap_or(0)
 }
 
-/// Moves the segment with the records `first` to `last` to the archive. The `ARCHIVED` number is raised
-/// first: after a crash in between, the segment is still in the directory, which is valid too.
+/// Moves the segment with records `first` to `last` into the archive. The `ARCHIVED` watermark is raised
+/// first, so that a crash cannot make the segment look lost; at worst it stays in the live directory.
 pub(crate) fn archive(dir: &Path, first: u64, last: u64) -> Result<PathBuf, JournalError> {
     let archive = dir.join(ARCHIVE);
     if !archive.is_dir() {
@@ -52,14 +52,14 @@ pub(crate) fn archive(dir: &Path, first: u64, last: u64) -> Result<PathBuf, Jour
     Ok(to)
 }
 
-/// Writes the last number that may be in the archive.
+/// Durably sets the `ARCHIVED` watermark to `last`.
 pub(crate) fn note(dir: &Path, last: u64) -> Result<(), JournalError> {
     let mark = Watermark::open(dir, ARCHIVED)?;
     mark.write(last).and_then(|()| mark.sync()).map_err(io_at("write", mark.path()))?;
     sync_dir(dir)
 }
 
-/// The archived segments by first number, ascending.
+/// Lists the archived segments as (first sequence number, path), in ascending order.
 pub(crate) fn list_archived(dir: &Path) -> Result<Vec<(u64, PathBuf)>, JournalError> {
     let [_, archive, store] = files::places(dir);
     let mut archived = Vec::new();
@@ -67,22 +67,24 @@ pub(crate) fn list_archived(dir: &Path) -> Result<Vec<(u64, PathBuf)>, JournalEr
         archived.extend(list(place)?);
     }
     archived.sort_unstable();
-    // One that is being moved is in both places.
+    // A segment that is being moved to the store appears in both directories.
     archived.dedup_by_key(|(first, _)| *first);
     Ok(archived)
 }
 
-/// Bytes that are compared at once.
+/// The chunk size for comparing a copy with its original, in bytes.
 const COMPARED_LEN: usize = 1 << 20;
-/// The directories that may already hold archives of earlier journals of this name.
+/// The limit on numeric suffixes to try when earlier journals have left archive directories with the same
+/// name.
 const MAX_EARLIER_STORES: u32 = 10_000;
 
-/// Moves the oldest segment of the archive to the directory `name` in `root`, usually on another disk. Readers find it there by a
-/// link in the archive. Returns its new path; `None` if the archive has no segment. Call it in a thread that may block.
+/// Moves the oldest segment in `archive/` to the directory `root/name`, usually on another disk. Readers find
+/// it there through a symlink in the archive. Returns the new path, or `None` if there is nothing to move.
+/// Blocks on I/O.
 ///
 /// # Errors
-/// `root` is missing, which may mean that its disk is not mounted, or has no room, or the copy differs. The segment stays in the
-/// archive, and the call may be repeated.
+/// `root` is missing (its disk may not be mounted) or full, or the copy differs from the original. The
+/// segment then stays in the archive, and the call may be retried.
 pub fn move_archived(dir: &Path, root: &Path, name: &Path) -> Result<Option<PathBuf>, JournalError> {
     let archive = dir.join(ARCHIVE);
     let oldest = if archive.is_dir() { list(&archive)?.into_iter().next() } else { None };
@@ -112,20 +114,20 @@ pub fn move_archived(dir: &Path, root: &Path, name: &Path) -> Result<Option<Path
     Ok(Some(to))
 }
 
-/// What to do with a directory that an earlier archive of the same name has left.
+/// What to do if an earlier archive already occupies the target directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EarlierArchive {
-    /// Leave it alone, and take another name: it belongs to another history.
+    /// Leave the directory untouched and pick a new name, because it belongs to another history.
     Leave,
-    /// Continue it: the same files would be written again.
+    /// Reuse the directory, because the new archive would contain the same files.
     Continue,
 }
 
-/// The directory to which the link of an archive leads: `name` in `root`, which is usually another disk. The first call creates
-/// both.
+/// Returns the directory that the archive symlink `link` points to. The first call creates the directory
+/// `root/name`, usually on another disk, and the symlink.
 ///
 /// # Errors
-/// `root` or the directory is missing, which may mean that its disk is not mounted; or the link leads to another root.
+/// `root` or the directory is missing (its disk may not be mounted), or the symlink points outside `root`.
 pub fn link_archive(
     link: &Path,
     root: &Path,
@@ -179,10 +181,11 @@ pub fn link_archive(
     }
 }
 
-/// Compares a synced copy with its original. The copy is read from the disk and not from memory, if the system can do that.
+/// Compares a synced copy with its original. The copy is read from the disk and not from memory, if the
+/// system can do that.
 fn is_same(from: &Path, copy: &Path) -> io::Result<bool> {
     let (from, copy) = (File::open(from)?, File::open(copy)?);
-    // This is only advice.
+    // Best effort: evict the copy from the page cache so that it is read from disk.
     let _ = rustix::fs::fadvise(&copy, 0, None, rustix::fs::Advice::DontNeed);
     let len = from.metadata()?.len();
     if copy.metadata()?.len() != len {
@@ -202,7 +205,7 @@ fn is_same(from: &Path, copy: &Path) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Directory for damaged segments within the journal's.
+/// The journal's subdirectory for damaged segments.
 pub(crate) const DAMAGED: &str = "damaged";
 /// Linux `EIO`: the disk cannot read a sector.
 const EIO: i32 = 5;
@@ -214,29 +217,28 @@ pub struct SetAside {
     pub into: PathBuf,
     /// File names of the moved segments, ascending.
     pub files: Vec<String>,
-    /// The last number that the journal still holds.
+    /// The sequence number of the last record that remains in the journal.
     pub kept: u64,
 }
 
-/// Damage that another holder of the same history can repair: records that were once written are missing or
-/// changed.
+/// Describes missing or corrupt records, which another replica of the journal can supply.
 ///
 /// [`Damage::set_aside`] moves the damaged segment and all later ones away, so that the rest can be opened
 /// and the missing records fetched from another logger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Damage {
-    /// Segments from this first number on are not trustworthy.
+    /// Segments that start at or after this sequence number cannot be trusted.
     first: u64,
-    /// The last trustworthy number.
+    /// The last record that remains if those segments are set aside.
     kept: u64,
-    /// The first number that is known to be damaged.
+    /// The sequence number of the first record known to be damaged.
     number: u64,
 }
 
 impl Damage {
-    /// Tells whether an error of [`crate::Journal::open`] with these options is damage. `None` if it is not:
-    /// the directory belongs to another cluster or process, was written by another build, or the system
-    /// refused a call.
+    /// Classifies an error from [`crate::Journal::open`]. Returns `None` if the error is not damage: the
+    /// directory belongs to another cluster, is locked by another process or was written by another build, or
+    /// a system call failed.
     pub fn of(dir: &Path, options: &Options, error: &JournalError) -> Result<Option<Self>, JournalError> {
         let at = |file: &Path| {
             let first = files::first_number(file)?;
@@ -254,12 +256,12 @@ impl Damage {
             JournalError::Unsealed { first, .. } => {
                 Some(Self { first: *first, kept: first - 1, number: *first })
             }
-            // A directory full of another cluster's segments is a configuration mistake. One such segment
-            // among this journal's is damage.
+            // If all segments are foreign, the wrong directory is configured. A foreign segment among our own
+            // is damage.
             JournalError::OtherCluster { file, .. } | JournalError::OtherStream { file, .. } => {
                 if holds_ours(dir, options)? { at(file) } else { None }
             }
-            // The last segment lacks its end, or later segments are missing, or all are.
+            // Synced records are missing: the end of the last segment, some later segments, or all segments.
             JournalError::LostTail { file, last, .. } => {
                 Some(Self { number: last + 1, ..at(file).unwrap_or(Self { first: 0, kept: 0, number: 0 }) })
             }
@@ -270,11 +272,11 @@ impl Damage {
         })
     }
 
-    /// Repairs one segment from other copies, so that the journal keeps all its records. Returns the segment's path. Opening the
-    /// journal again may find more damage.
+    /// Repairs one segment from other copies without losing any records, and returns its path. Reopening the
+    /// journal may reveal more damage.
     ///
     /// # Errors
-    /// It cannot be repaired, or not now.
+    /// The segment cannot be repaired, possibly only because a source is unavailable.
     pub fn repair(
         self,
         dir: &Path,
@@ -282,7 +284,8 @@ impl Damage {
         sources: &mut [Box<dyn RecordSource + '_>],
     ) -> Result<PathBuf, RepairError> {
         let _lock = Lock::take(dir)?;
-        // Where two segments do not fit together, either may be the damaged one.
+        // If two adjacent segments do not match up, either could be the damaged one, so try the neighbours
+        // too.
         let follower =
             seals::read(dir)?.seals.iter().map(|seal| seal.first).find(|first| *first == self.number);
         let previous = list(dir)?.into_iter().map(|(first, _)| first).rfind(|first| *first <= self.kept);
@@ -320,7 +323,8 @@ fn set_aside(dir: &Path, Damage { first, mut kept, .. }: Damage) -> Result<SetAs
     let mut moved: Vec<_> = segments.iter().filter(|(number, _)| *number >= first).collect();
     let mut archived = Vec::new();
     if moved.len() == segments.len() {
-        // No segment is left to continue the archive, so the whole history has to be fetched.
+        // No live segment remains to follow on from the archive. Set the archive aside too, so that the whole
+        // history is fetched again.
         let archive = dir.join(ARCHIVE);
         if archive.is_dir() {
             archived = list(&archive)?;
@@ -332,7 +336,7 @@ fn set_aside(dir: &Path, Damage { first, mut kept, .. }: Damage) -> Result<SetAs
         kept = 0;
     }
     moved.extend(&archived);
-    // From the last to the first: after a crash in between, the next opening still finds the damage.
+    // Move the newest segment first, so that after a crash the damaged one is still there to be detected.
     moved.sort_unstable();
     for (_, path) in moved.iter().rev() {
         let to = into.join(path.file_name().unwrap_or_default());

@@ -1,5 +1,5 @@
-//! Verifies a journal's directory: every checksum, number, epoch and chain, without a lock and without a
-//! change.
+//! Verifies the checksum, sequence number, epoch and hash chain of every record in a journal. Scans are
+//! read-only and take no lock.
 
 use crate::error::{HeaderFault, JournalError, RecordFault};
 use crate::files;
@@ -10,10 +10,11 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use wire::{MAX_FRAME_LEN, Position};
 
-/// Expected cluster and stream of the segments; `None` accepts those of the first one.
+/// The cluster and stream that all segments must belong to. A field that is `None` is taken from the first
+/// segment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Expected {
-    /// The cluster, by [`wire::cluster_id`].
+    /// The cluster id, as computed by [`wire::cluster_id`].
     pub cluster: Option<u64>,
     /// The stream.
     pub stream: Option<Stream>,
@@ -24,9 +25,9 @@ pub struct Expected {
 pub struct ScannedRecord<'a> {
     /// The segment's file.
     pub file: &'a Path,
-    /// Offset in it, in bytes.
+    /// The record's byte offset in the file.
     pub offset: u64,
-    /// Position in the stream; for events only the number.
+    /// The record's position in the stream. For events, only `seq` is set.
     pub position: Position,
     /// The message as it was sent.
     pub message: &'a [u8],
@@ -43,7 +44,7 @@ pub struct ScannedRecord<'a> {
 pub struct Scanned {
     /// The stream.
     pub stream: Stream,
-    /// The cluster, by [`wire::cluster_id`].
+    /// The cluster id, as computed by [`wire::cluster_id`].
     pub cluster: u64,
     /// Position of the record before the first one scanned.
     pub before: Position,
@@ -51,7 +52,7 @@ pub struct Scanned {
     pub last: Position,
     /// Number of valid records.
     pub records: u64,
-    /// Where the scan stopped for another reason than the end of the records.
+    /// Set if the scan stopped at invalid data instead of at the clean end of the journal.
     pub stop: Option<Stop>,
     pub(crate) found: Vec<ScannedSegment>,
 }
@@ -61,19 +62,19 @@ pub struct Scanned {
 pub struct Stop {
     /// The segment.
     pub file: PathBuf,
-    /// Offset in it, in bytes.
+    /// The byte offset of the fault in the segment.
     pub offset: u64,
-    /// The expected number.
+    /// The sequence number expected at `offset`.
     pub number: u64,
     /// The fault found there.
     pub fault: RecordFault,
-    /// Number of bytes from there to the last nonzero one in this segment.
+    /// The number of bytes from `offset` through the segment's last nonzero byte.
     pub bytes: u64,
-    /// Complete messages behind it in this segment.
+    /// The number of intact messages found after the fault in this segment.
     pub records_behind: u64,
     /// Number of later segments.
     pub segments_behind: usize,
-    /// Number of bytes from there to the end of the segment.
+    /// The number of bytes from `offset` to the end of the segment.
     pub room: u64,
 }
 
@@ -82,7 +83,7 @@ pub struct Stop {
 pub(crate) struct ScannedSegment {
     pub(crate) path: PathBuf,
     pub(crate) header: Header,
-    /// Offset behind its last valid record.
+    /// The offset just past the segment's last valid record.
     pub(crate) end: u64,
     pub(crate) index: RecordIndex,
 }
@@ -94,24 +95,24 @@ impl Scanned {
         self.found.len()
     }
 
-    /// The next number.
+    /// The sequence number that follows the last valid record.
     #[must_use]
     pub fn next(&self) -> u64 {
         self.last.seq.0 + 1
     }
 
-    /// Length of the torn end in bytes; 0 if there is none.
+    /// The length of the torn tail in bytes, or 0 if there is none.
     #[must_use]
     pub fn torn_bytes(&self) -> u64 {
         self.stop.as_ref().map_or(0, |stop| stop.bytes)
     }
 
-    /// Distinguishes a torn end, which may be cut, from damage, which may not.
+    /// Returns `Ok` if the journal ends cleanly or in a torn tail that is safe to truncate, and an error if
+    /// it is damaged.
     ///
-    /// `synced` is the last number that the disk had confirmed *before* the scan began, if known: invalid or
-    /// missing records up to it are damage. Beyond it, valid records behind an invalid one mean damage,
-    /// unless the power was cut since (`power_cut`), because pages may then have reached the disk in any
-    /// order.
+    /// `synced` is the sync watermark, read *before* the scan started. An invalid or missing record at or
+    /// below it is damage. Above it, an invalid record is damage if valid records follow, except after a
+    /// `power_cut`, when pages may have reached the disk in any order.
     pub fn judge(&self, synced: Option<u64>, power_cut: bool) -> Result<(), JournalError> {
         let Some(stop) = &self.stop else {
             return match (synced, self.found.last()) {
@@ -154,13 +155,14 @@ impl Scanned {
     }
 }
 
-/// Scans all segments from the one that holds number `from` (the first one if it is 0) and passes each valid
-/// record to `visit`, until that breaks off or a record is invalid.
+/// Passes each valid record to `visit`, starting with the segment that contains record `from` (or the first
+/// segment if `from` is 0). Stops when `visit` breaks or a record is invalid.
 ///
-/// An unexpected header is an error; an invalid record is a [`Stop`], which [`Scanned::judge`] classifies. A
-/// directory can be scanned while its owner writes: the scan then ends near the writer's position, and the
-/// record being written looks like a torn end. Only a simultaneous truncation may look like damage: scan
-/// again.
+/// An unexpected header is an error. An invalid record yields a [`Stop`], which [`Scanned::judge`]
+/// classifies.
+///
+/// A live journal can be scanned: the scan ends near the writer's position, and a record being written looks
+/// like a torn tail. Only a concurrent truncation can look like damage; scan again in that case.
 pub fn scan(
     dir: &Path,
     expected: Expected,
@@ -171,10 +173,10 @@ pub fn scan(
     walk_over(dir, &list, expected, from, visit)
 }
 
-/// Like [`scan()`], and includes archived segments.
+/// Like [`scan()`], but includes archived segments.
 ///
 /// # Errors
-/// Those of [`scan()`].
+/// See [`scan()`].
 pub fn scan_with_archive(
     dir: &Path,
     expected: Expected,
@@ -182,7 +184,7 @@ pub fn scan_with_archive(
     visit: &mut dyn FnMut(ScannedRecord<'_>) -> ControlFlow<()>,
 ) -> Result<Scanned, JournalError> {
     let mut list = if dir.is_dir() { files::list(dir)? } else { Vec::new() };
-    // In this order, so that a segment archived in between is found in the archive.
+    // List the archive after the live directory, so that a segment archived in between is not missed.
     list.extend(retention::list_archived(dir)?);
     list.sort_unstable_by_key(|(first, _)| *first);
     list.dedup_by_key(|(first, _)| *first);
@@ -271,7 +273,8 @@ fn walk(
     let file = reader.path.clone();
     let mut index = RecordIndex::for_segment(header.segment_len);
     let mut flow = ControlFlow::Continue(());
-    // Offset at which the segment was read again, since a live writer may have written there meanwhile.
+    // The offset of the last retry. An invalid record is re-read once, because a live writer may have
+    // completed it meanwhile.
     let mut reread_at = 0;
     while flow.is_continue() {
         let offset = reader.offset;

@@ -1,4 +1,4 @@
-//! Reads the segments of a journal from the disk again, beside its writer, to find damage before a reader needs them.
+//! Scrubbing: re-reads a live journal's segments from disk to detect latent damage before the data is needed.
 
 use crate::error::{JournalError, RecordFault};
 use crate::seals::{self, Seal, SegmentHasher};
@@ -7,8 +7,8 @@ use crate::{files, retention, watermark};
 use std::path::Path;
 use wire::Position;
 
-/// The first numbers of the segments that a journal should have, archived ones included: those that exist, and those that are sealed
-/// and were not archived.
+/// Returns the first sequence number of each segment to scrub. This covers all existing segments, archived or
+/// not, and any sealed, unarchived segment that has gone missing.
 ///
 /// # Errors
 /// The directory cannot be read.
@@ -19,26 +19,27 @@ pub fn segments_to_scrub(dir: &Path) -> Result<Vec<u64>, JournalError> {
     Ok(firsts.into_iter().collect())
 }
 
-/// Checks one segment in steps: a sealed one completely, another one as far as it is synced. A simultaneous truncation or move can
-/// look like damage, and a repair then finds none.
+/// Verifies one segment incrementally: completely if it is sealed, otherwise up to the sync watermark. A
+/// concurrent truncation or move can cause a false alarm, in which case the repair finds nothing to fix.
 #[derive(Debug)]
 pub struct SegmentScrub {
     reader: SegmentReader,
     seal: Option<Seal>,
-    /// For a segment without a seal: the last number to check.
+    /// The last record to verify if the segment has no seal.
     upto: u64,
     last: Position,
     hasher: SegmentHasher,
 }
 
 impl SegmentScrub {
-    /// Bytes that a step reads. A sync of the writer can wait behind one such read.
+    /// The number of bytes read per step. One such read can delay a sync by the writer.
     pub const STEP_LEN: usize = 64 << 10;
 
-    /// Opens the segment with this first number. `None` if it is not there and need not be.
+    /// Opens the segment that starts at record `first`. Returns `None` if it is legitimately absent, having
+    /// been archived or never sealed.
     ///
     /// # Errors
-    /// It is missing, or its header is damaged.
+    /// The segment is unexpectedly missing, or its header is damaged.
     pub fn begin(dir: &Path, first: u64) -> Result<Option<Self>, JournalError> {
         let synced = watermark::read(dir).unwrap_or(0);
         let seal = seals::read(dir)?.seals.into_iter().find(|seal| seal.first == first);

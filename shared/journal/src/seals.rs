@@ -1,5 +1,6 @@
-//! Seals: a hash of each full segment, chained to the previous one. They reveal a history that was rewritten
-//! as a whole, with every checksum computed anew, to anyone who has stored the chain elsewhere.
+//! Tamper evidence. A *seal* is the hash of a full segment, chained to the previous seal. Anyone who has
+//! recorded the chain hash elsewhere can detect a rewritten history, even if all its checksums were
+//! recomputed.
 
 use crate::error::{JournalError, RecordFault, io_at};
 use crate::segment::{RecordCheck, SegmentReader};
@@ -11,13 +12,14 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use wire::Position;
 
-/// Name of the file beside the segments.
+/// The name of the seal file in the journal's directory.
 pub(crate) const NAME: &str = "seals";
 const MAGIC: [u8; 8] = *b"LOCKSEAL";
 /// Length of a seal, in bytes.
 const SEAL_LEN: usize = 96;
 const CRC_AT: usize = SEAL_LEN - 8;
-/// Messages are hashed in pieces of exactly this many bytes: BLAKE3 uses vector instructions only for whole, aligned subtrees.
+/// Messages are hashed in pieces of exactly this many bytes: BLAKE3 uses vector instructions only for whole,
+/// aligned subtrees.
 const HASH_PIECE_LEN: usize = 64 << 10;
 
 /// A BLAKE3 hash, printed and parsed as 64 hexadecimal digits.
@@ -49,14 +51,14 @@ impl FromStr for Digest {
     }
 }
 
-/// The seal of a full segment.
+/// The hash of a full segment, chained to the hashes of all earlier segments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seal {
-    /// The number of its first record.
+    /// The sequence number of the segment's first record.
     pub first: u64,
-    /// The number of its last record.
+    /// The sequence number of the segment's last record.
     pub last: u64,
-    /// BLAKE3 of all its messages, concatenated without padding.
+    /// The BLAKE3 hash of the segment's messages, concatenated without padding.
     pub hash: Digest,
     /// BLAKE3 of the previous chain (zeros for the first seal), `first` and `last` as little-endian u64, and
     /// `hash`.
@@ -64,7 +66,7 @@ pub struct Seal {
 }
 
 impl Seal {
-    /// Computes the seal of these messages after a seal with the chain `before`.
+    /// Builds the seal for records `first` to `last`. `before` is the previous seal's chain hash.
     #[must_use]
     pub fn after(before: Digest, first: u64, last: u64, hash: Digest) -> Self {
         let mut hasher = blake3::Hasher::new();
@@ -72,7 +74,7 @@ impl Seal {
         Self { first, last, hash, chain: Digest(hasher.finalize().into()) }
     }
 
-    /// The seal as it stands in the file.
+    /// Encodes the seal in its on-disk format.
     #[must_use]
     pub fn to_bytes(self) -> [u8; SEAL_LEN] {
         let mut bytes = [0; SEAL_LEN];
@@ -86,7 +88,7 @@ impl Seal {
         bytes
     }
 
-    /// Decodes a seal, if it is valid after `before`.
+    /// Decodes a seal. Returns `None` if it is corrupt or does not chain from `before`.
     fn of(bytes: &[u8], before: Option<&Self>) -> Option<Self> {
         let number = |at: usize| Some(u64::from_le_bytes(bytes.get(at..at + 8)?.try_into().ok()?));
         let digest = |at: usize| Some(Digest(bytes.get(at..at + 32)?.try_into().ok()?));
@@ -131,23 +133,23 @@ impl SegmentHasher {
     }
 }
 
-/// The contents of a completely hashed segment.
+/// The result of hashing a whole segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hashed {
-    /// The number of its last record.
+    /// The sequence number of the segment's last record.
     pub last: u64,
-    /// BLAKE3 of its messages.
+    /// The BLAKE3 hash of the segment's messages.
     pub hash: Digest,
 }
 
-/// Hashes a segment in steps, since a whole one takes long.
+/// Hashes a segment incrementally, because hashing it in one call would block for too long.
 #[derive(Debug)]
 pub(crate) struct SegmentHashing {
     reader: SegmentReader,
     first: u64,
     last: Position,
     hasher: SegmentHasher,
-    /// Whether records are taken as they are.
+    /// Whether to skip verifying the records' checksums and hash chain.
     is_trusted: bool,
 }
 
@@ -161,7 +163,7 @@ impl SegmentHashing {
         Ok(Self { reader, first, last, hasher: SegmentHasher::default(), is_trusted: false })
     }
 
-    /// Takes the records without checking them again.
+    /// Sets whether records are hashed without being verified again.
     pub(crate) fn trusted(self, is_trusted: bool) -> Self {
         Self { is_trusted, ..self }
     }
@@ -171,7 +173,8 @@ impl SegmentHashing {
         self.first
     }
 
-    /// Checks and hashes records of about this many bytes. `None` if there are more.
+    /// Verifies and hashes roughly `bytes` more bytes of records. Returns `None` until the segment is
+    /// finished.
     pub(crate) fn hash_more(&mut self, bytes: u64) -> Result<Option<Hashed>, JournalError> {
         let Self { reader, first, last, hasher, is_trusted } = self;
         let until = reader.offset.saturating_add(bytes);
@@ -179,7 +182,8 @@ impl SegmentHashing {
             let offset = reader.offset;
             if *is_trusted {
                 last.seq.0 = reader.skim((last.seq.0, until - offset), |message| hasher.add(message))?;
-                // What stops it is the end of the records, or damage: the check below tells which.
+                // If skimming made no progress, it hit either the end of the records or damage. The full
+                // check below tells which.
                 if reader.offset > offset {
                     continue;
                 }
@@ -206,10 +210,10 @@ fn damaged(path: &Path, offset: u64, number: u64, fault: RecordFault) -> Journal
     JournalError::Damaged { file: path.into(), offset, number, fault, why: "The segment is full and synced" }
 }
 
-/// Checks and hashes every record of a segment.
+/// Verifies and hashes every record of a segment.
 ///
 /// # Errors
-/// The file is no segment that begins with `first`, or it has an invalid record.
+/// The file is not a segment that starts at record `first`, or it contains an invalid record.
 pub fn hash_segment(path: &Path, first: u64) -> Result<Hashed, JournalError> {
     let mut hashing = SegmentHashing::begin(path, first)?;
     loop {
@@ -219,25 +223,26 @@ pub fn hash_segment(path: &Path, first: u64) -> Result<Hashed, JournalError> {
     }
 }
 
-/// Contents of a directory's file of seals.
+/// The parsed contents of a journal's seal file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Seals {
     /// The valid seals, ascending and without gaps.
     pub seals: Vec<Seal>,
     /// Whether the file exists.
     pub exists: bool,
-    /// Number of bytes behind the valid seals: a torn end if they are fewer than two seals, otherwise damage.
+    /// The number of bytes after the last valid seal. Up to one seal's length counts as a torn write; more is
+    /// damage.
     pub rest: u64,
 }
 
 impl Seals {
-    /// The last seal, which has the chain over all of them.
+    /// The newest seal, whose chain hash covers all sealed segments.
     #[must_use]
     pub fn head(&self) -> Option<&Seal> {
         self.seals.last()
     }
 
-    /// Whether seals were lost: the file is missing, or has an invalid seal that is not a torn end.
+    /// Whether seals were lost: the file is missing, or has more invalid data than a torn write can explain.
     #[must_use]
     pub fn is_damaged(&self) -> bool {
         !self.exists || self.rest > SEAL_LEN as u64
@@ -259,7 +264,7 @@ pub fn read(dir: &Path) -> Result<Seals, JournalError> {
 }
 
 impl Seals {
-    /// Reads the bytes of a file of seals.
+    /// Parses a seal file, stopping at the first invalid seal.
     #[must_use]
     pub fn from_bytes(bytes: &[u8]) -> Self {
         let mut seals: Vec<Seal> = Vec::with_capacity(bytes.len() / SEAL_LEN);
@@ -272,7 +277,7 @@ impl Seals {
     }
 }
 
-/// The file of seals, opened by the journal's owner.
+/// The seal file, opened for writing by the journal's owner.
 #[derive(Debug)]
 pub(crate) struct SealFile {
     file: File,
@@ -281,7 +286,7 @@ pub(crate) struct SealFile {
 }
 
 impl SealFile {
-    /// Opens or creates the file that holds these seals, and cuts everything behind them.
+    /// Opens or creates the seal file, and truncates anything after the valid `seals` that were read from it.
     pub(crate) fn open(dir: &Path, seals: Vec<Seal>) -> Result<Self, JournalError> {
         let path = dir.join(NAME);
         let file = File::options()
@@ -316,8 +321,8 @@ impl SealFile {
         Some(self.seals[at])
     }
 
-    /// Removes the seals of segments that end at this number or later, since their records may be written
-    /// again.
+    /// Removes the seals of segments that end at or after record `number`, because those segments may be
+    /// written to again.
     pub(crate) fn cut(&mut self, number: u64) -> io::Result<()> {
         let kept = self.seals.partition_point(|seal| seal.last < number);
         if kept < self.seals.len() { self.keep(kept) } else { Ok(()) }

@@ -1,4 +1,4 @@
-//! One segment: its records, a sparse index of their offsets, and a reader that checks them.
+//! The record layout within a segment, a sparse index of record offsets, and a reader that verifies records.
 
 use crate::disk_reader::{ALIGNMENT, DiskReader};
 use crate::error::{HeaderFault, JournalError, RecordFault, io_at};
@@ -26,7 +26,7 @@ pub(crate) fn message_len(bytes: &[u8]) -> usize {
     usize::from(u16::from_le_bytes([bytes[4], bytes[5]]))
 }
 
-/// The messages of valid records that lie end to end.
+/// Iterates over contiguous, already validated records, yielding each message without its padding.
 pub(crate) fn messages(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let length = (!records.is_empty()).then(|| message_len(records))?;
@@ -36,8 +36,8 @@ pub(crate) fn messages(mut records: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// Checks that these bytes are one valid message that follows `previous`, and returns its position. An
-/// event's position has only a number.
+/// Checks that `bytes` is one valid message that follows `previous`, and returns its position. For events,
+/// only `seq` is set.
 pub(crate) fn check_record(
     stream: Stream,
     previous: Position,
@@ -49,7 +49,7 @@ pub(crate) fn check_record(
     }
 }
 
-/// Like [`check_record`], for a frame whose checksum was checked.
+/// Like [`check_record`], for a frame whose checksum has already been verified.
 pub(crate) fn check_frame(previous: Position, frame: &Frame<'_>) -> Result<Position, RecordFault> {
     if frame.follows(previous) {
         return Ok(frame.position());
@@ -64,7 +64,7 @@ pub(crate) fn check_frame(previous: Position, frame: &Frame<'_>) -> Result<Posit
     })
 }
 
-/// Like [`check_record`], for an event whose checksum was checked.
+/// Like [`check_record`], for an event whose checksum has already been verified.
 pub(crate) fn check_event(previous: Position, event: &Event<'_>) -> Result<Position, RecordFault> {
     let number = { event.header().outbound };
     if number.0 == previous.seq.next().0 {
@@ -74,23 +74,24 @@ pub(crate) fn check_event(previous: Position, event: &Event<'_>) -> Result<Posit
     }
 }
 
-/// Number of records for each entry.
+/// The sparse index stores one offset per this many records.
 const RECORDS_PER_ENTRY: u64 = 16;
-/// The shortest possible record, in bytes: the smaller header of the two streams.
+/// The shortest possible record in bytes: a bare frame header, which is smaller than an event header.
 const MIN_RECORD_LEN: u64 = wire::frame::FRAME_HEADER_LEN as u64;
 
-/// Record offsets of one segment.
+/// A sparse index of the record offsets in one segment.
 #[derive(Debug)]
 pub(crate) struct RecordIndex {
     offsets: Vec<u32>,
     count: u64,
-    /// The record that was found last, in the high half, and its offset. A logger asks for the cause of each event, so for one record
-    /// after the other.
+    /// Caches the last lookup: the record's index in the high 32 bits and its offset in the low 32. Lookups
+    /// tend to be sequential, because the logger checks each event's originating frame in order.
     found: AtomicU64,
 }
 
 impl RecordIndex {
-    /// An index with memory for the most records that a segment can hold, so that appending never allocates.
+    /// Creates an index sized for the most records that a segment can hold, so that appending never
+    /// allocates.
     pub(crate) fn for_segment(segment_len: u64) -> Self {
         let most = segment_len / MIN_RECORD_LEN / RECORDS_PER_ENTRY + 1;
         Self {
@@ -141,7 +142,7 @@ impl RecordIndex {
         for _ in from..nth {
             offset += padded_len(message_len(&segment[offset..]));
         }
-        // A segment is at most 2 GiB, so both fit.
+        // A segment is at most 2 GiB, so index and offset each fit in 32 bits.
         self.found.store(nth << 32 | offset as u64, Ordering::Relaxed);
         Some(offset)
     }
@@ -165,25 +166,25 @@ pub(crate) struct SegmentReader {
     /// File offset of the buffer's first byte.
     buffer_offset: u64,
     filled: usize,
-    /// Reads past the page cache, through its own buffer.
+    /// If set, reads bypass the page cache and go through this reader and its alignment buffer.
     disk: Option<(DiskReader, Vec<u8>)>,
 }
 
 /// What was found at the reader's offset.
 pub(crate) enum RecordCheck {
-    /// A valid record; the reader has moved behind it.
+    /// A valid record. The reader has advanced past it.
     Valid(Position),
     /// The end of the records: a length of zero, or the end of the segment.
     End,
-    /// Bytes that are no valid next record.
+    /// The bytes are not a valid next record.
     Invalid(RecordFault),
 }
 
-/// Contents of a segment behind its last valid record.
+/// A summary of what follows the last valid record in a segment.
 pub(crate) struct Remainder {
-    /// End of the last byte that is not zero; the reader's offset if all are.
+    /// The offset just past the last nonzero byte, or the reader's offset if only zeros follow.
     pub(crate) nonzero_end: u64,
-    /// Number of complete messages with the expected number or a later one.
+    /// How many intact messages have the expected sequence number or a later one.
     pub(crate) records: u64,
 }
 
@@ -221,7 +222,7 @@ impl SegmentReader {
         }))
     }
 
-    /// Reads from the disk from here on, in pieces of this many bytes, beginning with the header.
+    /// Switches to reads of `piece` bytes that bypass the page cache, and verifies the header again that way.
     pub(crate) fn bypass_cache(&mut self, piece: usize) -> Result<(), JournalError> {
         let disk = DiskReader::open(&self.path).map_err(io_at("open", &self.path))?;
         self.buffer.truncate(piece);
@@ -232,7 +233,7 @@ impl SegmentReader {
         Ok(())
     }
 
-    /// Checks that the record at the offset follows `previous`.
+    /// Verifies that the next record is intact and follows `previous`, and advances past it if so.
     pub(crate) fn check_next(&mut self, previous: Position) -> Result<RecordCheck, JournalError> {
         let room = self.header.segment_len - self.offset;
         if room < prelude::PRELUDE_LEN as u64 {
@@ -261,8 +262,9 @@ impl SegmentReader {
         })
     }
 
-    /// Passes on the messages of about so many bytes by their lengths and numbers alone, from the one behind `last` on. Returns the number
-    /// of the last one. It stops before whatever is not the next record.
+    /// Passes roughly `bytes` bytes of messages to `take`, starting after record `last`. Only lengths and
+    /// sequence numbers are checked, and anything unexpected ends the call. Returns the sequence number of
+    /// the last message passed.
     pub(crate) fn skim(
         &mut self,
         (mut last, bytes): (u64, u64),
@@ -281,13 +283,13 @@ impl SegmentReader {
         Ok(last)
     }
 
-    /// Returns the message that began at `offset` and was checked last.
+    /// Returns the message at `offset`, which must be the one that was just verified.
     pub(crate) fn message(&mut self, offset: u64) -> Result<&[u8], JournalError> {
         let window = self.read_window(offset, MAX_MESSAGE_LEN)?;
         Ok(&window[..message_len(window)])
     }
 
-    /// Searches from the offset to the end of the file for messages with this number or a later one.
+    /// Scans the rest of the file for nonzero bytes and for intact messages numbered `number` or higher.
     pub(crate) fn scan_remainder(&mut self, number: u64) -> Result<Remainder, JournalError> {
         let len = self.header.segment_len;
         let mut remainder = Remainder { nonzero_end: self.offset, records: 0 };
@@ -295,14 +297,15 @@ impl SegmentReader {
         while at < len {
             let window = self.read_window(at, ZERO_SCAN_LEN + MAX_MESSAGE_LEN)?;
             let stride = &window[..ZERO_SCAN_LEN.min(window.len())];
-            // Comparing is many times faster than searching, and most of a new segment is zeros.
+            // Most of a new segment is zeros, and a slice comparison skips them many times faster than a byte
+            // search.
             let has_data = *stride != ZEROS[..stride.len()];
             let nonzero = if has_data { stride.iter().position(|byte| *byte != 0) } else { None };
             let Some(nonzero) = nonzero else {
                 at += stride.len() as u64;
                 continue;
             };
-            // A record's first byte may be zero, so start at the aligned offset before.
+            // A record's first bytes may be zero, so round down to the record alignment.
             let here = nonzero - nonzero % RECORD_ALIGNMENT;
             let candidate = &window[here..];
             let length = if candidate.len() < prelude::PRELUDE_LEN { 0 } else { message_len(candidate) };
@@ -323,7 +326,8 @@ impl SegmentReader {
         Ok(remainder)
     }
 
-    /// End of the last byte that is not zero in a file without a header; 0 if all are.
+    /// Returns the offset just past the last nonzero byte of a headerless file, or 0 if the file is all
+    /// zeros.
     pub(crate) fn nonzero_end(path: &Path) -> Result<u64, JournalError> {
         let file = File::open(path).map_err(io_at("open", path))?;
         let (mut buffer, mut at, mut end) = (vec![0; READ_BUFFER_LEN], 0, 0);

@@ -1,5 +1,10 @@
-//! The disk's side of a journal, for a thread that may block: group sync, preparation of segments, sealing
-//! and archiving.
+//! The blocking half of a journal: group commit, segment preallocation, sealing and archiving. It runs off
+//! the writer's thread, so that appends do not wait for the disk.
+//!
+//! The writer publishes the last record that it has appended. One sync covers everything appended before it
+//! started, and then raises the sync watermark. Each truncation starts a new *generation*, and a sync or seal
+//! that began in an earlier one is discarded. The watermark thus never covers a replacement record that is
+//! not yet on disk.
 
 use crate::error::{JournalError, io_at};
 use crate::files::{Lock, SpareSegment, file_id, is_full_disk, segment_path, sync_dir};
@@ -19,8 +24,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use wire::{Outbound, Position};
 
-/// Bytes of sealed segments that stay in the page cache, for nodes that are a little behind. Older ones are rarely read, and at hundreds of
-/// megabytes a second they would displace what is, such as a gateway's index of ids.
+/// How many bytes of the newest sealed segments stay in the page cache, to serve slightly lagging nodes.
+/// Older segments are rarely read, and at hundreds of megabytes per second they would evict hot data such as
+/// a gateway's id index.
 const CACHED_BYTES: u64 = 128 << 20;
 
 /// State shared by the writer and the syncing thread.
@@ -28,9 +34,9 @@ const CACHED_BYTES: u64 = 128 << 20;
 pub(crate) struct Shared {
     pub(crate) dir: PathBuf,
     pub(crate) segment_len: u64,
-    /// The last number in the memory maps.
+    /// The sequence number of the last record written to a segment.
     pub(crate) appended: AtomicU64,
-    /// The last number that the disk has confirmed; never above `appended`.
+    /// The sequence number of the last synced record. Never above `appended`.
     synced: AtomicU64,
     /// Mirrors `State::failure`, so that each append can check it without a lock.
     failed: AtomicBool,
@@ -40,46 +46,53 @@ pub(crate) struct Shared {
     watermark: Watermark,
     /// Locked while a seal is appended or removed, never while a segment is hashed.
     seals: Mutex<SealFile>,
-    /// The last number before the records held. Earlier records are archived, or were never here.
+    /// The sequence number just before the first live record. Records up to it are archived or were never in
+    /// this journal.
     archived: AtomicU64,
-    /// Maps of archived segments. The syncing thread drops them, since unmapping takes long.
+    /// Archived segments that are waiting to be unmapped. The syncing thread does this, because unmapping is
+    /// slow.
     released: Mutex<Vec<MappedSegment>>,
-    /// Shared, so that the directory stays locked until both the writer and the syncing thread have ended.
+    /// The directory lock. It lives here so that it is held until both the writer and the syncing thread are
+    /// gone.
     lock: Lock,
 }
 
-/// Locked for a few instructions only, never while a segment is synced.
+/// Segment bookkeeping shared by the two threads. The syncing thread holds its mutex only briefly, never
+/// while syncing a segment.
 #[derive(Debug, Default)]
 struct State {
-    /// Number of truncations. A sync confirms records only in the generation in which it began.
+    /// Incremented on each truncation. A sync raises the watermark only if the generation did not change
+    /// while it ran.
     generation: u64,
-    /// Segments that may hold unsynced records, by first number; the last one is being written.
+    /// The segments that may hold unsynced records, each with its first sequence number. The last is the
+    /// active segment.
     unsynced: VecDeque<(u64, Arc<File>)>,
-    /// Number of changed names in the directory, and how many of these changes are synced.
+    /// Counts segment renames. The directory needs an fsync while `renames_synced` lags behind.
     renames: u64,
     renames_synced: u64,
     failure: Option<String>,
-    /// Full segments without a seal, by first and last number, ascending.
+    /// The (first, last) sequence numbers of the full segments awaiting a seal, oldest first.
     unsealed: VecDeque<(u64, u64)>,
-    /// Full segments that are in the page cache since they were written, by first and last number, ascending.
+    /// The full segments not yet evicted from the page cache, with their (first, last) sequence numbers,
+    /// oldest first.
     cached: VecDeque<((u64, u64), CachedPages)>,
     /// Whether a truncation is removing segments.
     is_truncating: bool,
 }
 
-/// What [`crate::Journal::open`] hands over to the disk's side.
+/// The files and recovered state that [`crate::Journal::open`] passes to `Shared`.
 #[derive(Debug)]
 pub(crate) struct DiskFiles {
     pub(crate) lock: Lock,
     pub(crate) watermark: Watermark,
     pub(crate) seals: SealFile,
-    /// Full segments without a seal, by first and last number, ascending.
+    /// The (first, last) sequence numbers of the full segments awaiting a seal, oldest first.
     pub(crate) unsealed: Vec<(u64, u64)>,
-    /// The number before the first record held.
+    /// The sequence number just before the first live record.
     pub(crate) archived: u64,
-    /// The last number; all records are synced.
+    /// The sequence number of the last record. Everything up to it is synced.
     pub(crate) last: u64,
-    /// The segment being written, with its first number.
+    /// The active segment's first sequence number and file.
     pub(crate) active: (u64, Arc<File>),
 }
 
@@ -109,7 +122,7 @@ impl Shared {
         self.synced.load(Ordering::Acquire)
     }
 
-    /// The last number before the records held.
+    /// The sequence number just before the first live (unarchived) record.
     pub(crate) fn archived(&self) -> u64 {
         self.archived.load(Ordering::Acquire)
     }
@@ -129,7 +142,8 @@ impl Shared {
         self.watermark.has_failed()
     }
 
-    /// Records a failure, for this process and the next. It is final, and later calls return the first one.
+    /// Marks the journal as permanently failed, and records that in `SYNCED` for the next process. Always
+    /// returns the first failure.
     pub(crate) fn fail(&self, reason: &dyn std::fmt::Display) -> JournalError {
         self.state().failure.get_or_insert_with(|| reason.to_string());
         if !self.failed.swap(true, Ordering::AcqRel) {
@@ -145,7 +159,8 @@ impl Shared {
         }
     }
 
-    /// Records that a new segment follows the one with the numbers `full`.
+    /// Records a segment rollover. `full` is the (first, last) record range of the segment that has just
+    /// filled up.
     pub(crate) fn segment_begun(&self, full: (u64, u64), pages: CachedPages, new: (u64, Arc<File>)) {
         let mut state = self.state();
         state.unsynced.push_back(new);
@@ -154,7 +169,8 @@ impl Shared {
         state.renames += 1;
     }
 
-    /// Called after each seal.
+    /// Evicts the oldest sealed segment from the page cache if sealed segments exceed `CACHED_BYTES`. Called
+    /// after each seal.
     fn trim_cache(&self) {
         let mut state = self.state();
         let sealed = state.cached.len().saturating_sub(state.unsealed.len()) as u64;
@@ -166,8 +182,8 @@ impl Shared {
         }
     }
 
-    /// Called before a truncation. Running syncs and hashes no longer count, and seals and watermark are
-    /// lowered, in memory and on the disk.
+    /// Prepares to truncate after record `number`. Invalidates syncs and hashing in progress, and rolls back
+    /// the seals and the watermark both in memory and on disk.
     pub(crate) fn begin_truncation(&self, number: u64) -> io::Result<()> {
         {
             let mut state = self.state();
@@ -187,7 +203,8 @@ impl Shared {
         Ok(())
     }
 
-    /// Called after a truncation. Syncs the remaining segments up to `active`, which is written from here on.
+    /// Completes a truncation by syncing the remaining segments. `active` becomes the segment that is
+    /// appended to.
     pub(crate) fn end_truncation(&self, number: u64, active: (u64, Arc<File>)) -> io::Result<()> {
         let mut state = self.state();
         for (_, file) in state.unsynced.iter().filter(|(first, _)| *first < active.0) {
@@ -210,7 +227,7 @@ impl Shared {
         self.spare.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Returns a spare that could not be used.
+    /// Stores a prepared segment for the next rollover.
     pub(crate) fn put_spare(&self, spare: SpareSegment) {
         *self.spare.lock().unwrap_or_else(PoisonError::into_inner) = Some(spare);
     }
@@ -225,18 +242,19 @@ impl Shared {
         SpareSegment::prepare(&self.dir, self.segment_len, serial)
     }
 
-    /// Lock order: this lock before the one of `state`.
+    /// Locks the seal file. Code that also needs the `state` lock must take this one first.
     fn seals(&self) -> MutexGuard<'_, SealFile> {
         self.seals.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    // A panic under this lock leaves a valid state, since each field is valid on its own.
+    // Poisoning can be ignored: each field is valid on its own, so a panic cannot leave the state
+    // inconsistent.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The disk's side of a journal, for a thread that may block:
+/// Performs a journal's blocking disk work. Drive it from a thread other than the writer's:
 ///
 /// ```text
 /// loop {
@@ -252,9 +270,10 @@ impl Shared {
 pub struct Syncer {
     shared: Arc<Shared>,
     batch: Vec<(u64, Arc<File>)>,
-    /// The last position given to [`Syncer::archive_once`], which the log was found to hold.
+    /// The last position that [`Syncer::archive_once`] verified to be in the log, cached to avoid repeating
+    /// the check.
     archive_limit: Option<Position>,
-    /// The segment being hashed, and the generation in which that began.
+    /// The hash in progress, with the truncation generation in which it started.
     hashing: Option<(u64, SegmentHashing)>,
 }
 
@@ -263,7 +282,7 @@ pub struct Syncer {
 pub enum Sealing {
     /// No segment needs a seal.
     Done,
-    /// A segment was hashed in part.
+    /// A segment is partly hashed. Call again to continue.
     Begun,
     /// A segment was sealed. There may be more.
     Sealed(Seal),
@@ -274,17 +293,17 @@ impl Syncer {
         Self { shared, batch: Vec::with_capacity(4), archive_limit: None, hashing: None }
     }
 
-    /// Whether appended records are not synced yet.
+    /// Whether any appended records have not been synced yet.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.shared.appended.load(Ordering::Acquire) > self.shared.synced()
     }
 
-    /// Syncs the records appended before this call, with one `fdatasync` for each segment written since the
-    /// last call. Returns the last synced number.
+    /// Syncs all records appended before this call, with one `fdatasync` per segment written since the last
+    /// call. Returns the sequence number of the last synced record.
     ///
-    /// A failure is final, since the kernel may have dropped the data that it could not write: every later
-    /// call and append returns the same error.
+    /// A failure is permanent, because the kernel may have dropped the data that it could not write. Every
+    /// later sync and append returns the same error.
     pub fn sync_once(&mut self) -> Result<u64, JournalError> {
         let shared = &*self.shared;
         shared.healthy()?;
@@ -311,7 +330,7 @@ impl Syncer {
             state.unsynced.retain(|(first, _)| *first >= written);
             state.renames_synced = state.renames_synced.max(renames);
             if target > shared.synced() {
-                // On a full disk the file keeps an old number, which is allowed.
+                // Ignore a full disk. The file then keeps a lower watermark, which is safe.
                 if let Err(source) = shared.watermark.write(target)
                     && !is_full_disk(&source)
                 {
@@ -325,11 +344,12 @@ impl Syncer {
         Ok(shared.synced())
     }
 
-    /// Seals the first full segment without a seal, once it is completely synced and the next one exists on
-    /// the disk. `None` if there is nothing to seal.
+    /// Seals the oldest unsealed full segment, provided that a record in the following segment has been
+    /// synced. Returns `None` if there is nothing to seal.
     ///
     /// # Errors
-    /// [`JournalError::NoSpace`] may be tried again. Any other error is final: synced records cannot be read.
+    /// [`JournalError::NoSpace`] is retryable. Any other error is not: it means that synced records cannot be
+    /// read or that the journal has failed.
     pub fn seal_once(&mut self) -> Result<Option<Seal>, JournalError> {
         loop {
             match self.seal_in_part(u64::MAX)? {
@@ -340,7 +360,7 @@ impl Syncer {
         }
     }
 
-    /// The first record of the first full segment without a seal.
+    /// The first sequence number of the oldest full segment that has no seal yet.
     #[must_use]
     pub fn first_unsealed(&self) -> Option<u64> {
         self.shared.state().unsealed.front().map(|(first, _)| *first)
@@ -358,20 +378,21 @@ impl Syncer {
         self.shared.appended.load(Ordering::Acquire)
     }
 
-    /// Like [`Syncer::seal_once`], but reads at most about this many bytes, since hashing a whole segment
-    /// takes long. The next call continues.
+    /// Like [`Syncer::seal_once`], but hashes only about `bytes` bytes per call, because a whole segment
+    /// takes a long time. The next call resumes the work.
     ///
     /// # Errors
-    /// As there.
+    /// See [`Syncer::seal_once`].
     pub fn seal_in_part(&mut self, bytes: u64) -> Result<Sealing, JournalError> {
         self.seal(bytes, false)
     }
 
-    /// Like [`Syncer::seal_in_part`], without checking the records again: for a segment that this process has filled within moments, so
-    /// that they come from its memory. A seal over a record that the disk has damaged would contradict the repaired segment.
+    /// Like [`Syncer::seal_in_part`], but does not verify the records again. Use it only for a segment that
+    /// this process has just filled, whose data still comes from memory. Otherwise the seal could cover a
+    /// record corrupted on disk, and would not match the segment after a repair.
     ///
     /// # Errors
-    /// As there.
+    /// See [`Syncer::seal_once`].
     pub fn seal_fresh_in_part(&mut self, bytes: u64) -> Result<Sealing, JournalError> {
         self.seal(bytes, true)
     }
@@ -421,12 +442,13 @@ impl Syncer {
         Ok(Sealing::Sealed(sealed))
     }
 
-    /// Archives the first segment if it is sealed and ends before this committed position. Returns its new
-    /// path, and raises the journal's first number. Call it until it returns `None`.
+    /// Archives the oldest segment if it is sealed and ends before the committed position `upto`. This
+    /// advances the journal's first record. Returns the segment's new path; call repeatedly until it returns
+    /// `None`.
     ///
     /// # Errors
-    /// The log does not hold this position, including its chain, and nothing was moved; or the system refused
-    /// a call.
+    /// The log does not contain `upto` with a matching chain hash, in which case nothing is moved, or a
+    /// system call fails.
     pub fn archive_once(&mut self, upto: Position) -> Result<Option<PathBuf>, HistoryError> {
         let shared = &*self.shared;
         shared.healthy()?;
@@ -438,11 +460,11 @@ impl Syncer {
         Ok(self.archive_before(upto.seq.0)?)
     }
 
-    /// The same for a journal of events, which holds committed ones only: archives the first segment if it is sealed and ends
-    /// before this event.
+    /// Archives the oldest segment of an event journal if it is sealed and ends before event `before`. No
+    /// position check is needed, because the journal holds only committed events.
     ///
     /// # Errors
-    /// The system refused a call.
+    /// A system call fails.
     pub fn archive_events_once(&mut self, before: Outbound) -> Result<Option<PathBuf>, JournalError> {
         let shared = &*self.shared;
         shared.healthy()?;
@@ -452,8 +474,8 @@ impl Syncer {
 
     fn archive_before(&self, number: u64) -> Result<Option<PathBuf>, JournalError> {
         let shared = &*self.shared;
-        // Locked until the segment is moved, so that a truncation waits. It would not reach below a committed
-        // position.
+        // Hold the lock until the segment has moved, so that a concurrent truncation waits. The truncation
+        // cannot affect this segment, which is committed.
         let seals = shared.seals();
         let first = shared.archived() + 1;
         let Some(seal) = seals.of(first).filter(|seal| seal.last < number) else { return Ok(None) };
@@ -462,11 +484,11 @@ impl Syncer {
         Ok(Some(archived))
     }
 
-    /// Repairs a segment of the open journal as [`crate::repair::plan`] says. Returns its path; `None` if it is not damaged, or if the
-    /// journal was truncated meanwhile.
+    /// Repairs a segment of the open journal; see [`crate::repair::plan`] for the arguments. Returns the
+    /// segment's path, or `None` if it is intact or the journal was truncated meanwhile.
     ///
     /// # Errors
-    /// It cannot be repaired, or not now.
+    /// The segment cannot be repaired, possibly only because a source is unavailable.
     pub fn repair(
         &self,
         options: &crate::Options,
@@ -481,7 +503,8 @@ impl Syncer {
         };
         let before = truncations();
         let planned = repair::plan(&shared.dir, options, first, number, sources);
-        // A truncation and a move to the archive wait for this lock before they change a segment.
+        // Hold the seals lock while patching: truncation and archiving both take it before they touch a
+        // segment.
         let _seals = shared.seals();
         if before.is_none() || truncations() != before {
             return Ok(None);
@@ -489,12 +512,12 @@ impl Syncer {
         Ok(planned?.map(|patch| patch.apply(&shared.dir)).transpose()?)
     }
 
-    /// Checks that the journal's directory and the segment being written are still at their paths. An
-    /// operator may have removed or moved them, or mounted another disk there, and the next process would not
-    /// find what is appended.
+    /// Checks that the journal's directory and active segment are still at their paths. If an operator has
+    /// deleted or moved them, or mounted another disk over them, appended records would be missing after a
+    /// restart.
     ///
     /// # Errors
-    /// They are not. This is final, like a failed sync.
+    /// The directory or segment is gone. This fails the journal permanently, like a failed sync.
     pub fn check_directory(&self) -> Result<(), JournalError> {
         let shared = &*self.shared;
         shared.healthy()?;
@@ -511,11 +534,11 @@ impl Syncer {
         if is_there { Ok(()) } else { Err(shared.fail(&"the segment that is written was removed or moved")) }
     }
 
-    /// Clears the record of a failed sync that [`crate::Journal::has_failed_sync`] reported. Call it once the
-    /// consequences are dealt with and synced. A failure of this process stays final.
+    /// Clears the failed-sync marker reported by [`crate::Journal::has_failed_sync`]. Call this only after
+    /// durably handling the possible data loss. A failure in the current process cannot be cleared.
     ///
     /// # Errors
-    /// The file cannot be written, and the record stays.
+    /// The `SYNCED` file cannot be written, and the marker remains.
     pub fn forget_failed_sync(&self) -> Result<(), JournalError> {
         let shared = &*self.shared;
         shared.healthy()?;
@@ -526,8 +549,8 @@ impl Syncer {
         forgotten.map_err(|source| shared.fail(&io_at("write", shared.watermark.path())(source)))
     }
 
-    /// Prepares the next segment, if there is none, so that the writer finds it when the present one is full.
-    /// Returns whether one was prepared.
+    /// Preallocates the next segment unless a spare already exists, so that the writer can roll over without
+    /// blocking. Returns whether a segment was prepared.
     pub fn prepare_once(&mut self) -> Result<bool, JournalError> {
         if self.shared.has_spare() {
             return Ok(false);

@@ -1,13 +1,14 @@
-//! Two numbers beside the segments, each in a small file.
+//! The journal's two watermark files.
 //!
-//! `SYNCED` is the last number that the disk has confirmed: invalid records up to it are damage, never a torn
-//! end. It is written after each sync and not synced itself, so after a power cut it may be too low, but
-//! never too high. `ARCHIVED` is the last number that may be in the archive: records missing up to it are no
-//! damage.
+//! `SYNCED` holds the sequence number of the last synced record. An invalid record at or below it is damage,
+//! never a torn write. The file is updated after each sync without being synced itself, so after a power cut
+//! it may be too low but never too high.
 //!
-//! `SYNCED` also records whether a sync has failed. The file's block is allocated in advance and overwritten
-//! in place, so the record reaches the page cache even if the disk refuses writes, and the next process finds
-//! it there.
+//! `ARCHIVED` holds the last sequence number that may have been archived. Missing records at or below it do
+//! not count as damage.
+//!
+//! `SYNCED` also marks a failed sync. Its block is preallocated and overwritten in place, so the marker
+//! reaches the page cache even if the disk rejects writes, and the next process finds it there.
 
 use crate::error::{JournalError, io_at};
 use crate::files::write_in_place;
@@ -18,7 +19,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// One of the two files.
+/// Identifies a watermark file: `SYNCED` or `ARCHIVED`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Kind {
     /// Name of the file.
@@ -28,11 +29,11 @@ pub(crate) struct Kind {
 
 pub(crate) const SYNCED: Kind = Kind { name: "SYNCED", magic: *b"LOCKSYNC" };
 pub(crate) const ARCHIVED: Kind = Kind { name: "ARCHIVED", magic: *b"LOCKARCH" };
-/// Replaces the magic bytes of `SYNCED` after a failed sync. Releases that do not know it treat the number as
-/// unknown.
+/// Replaces the magic bytes of `SYNCED` after a failed sync. Releases that do not recognise this marker treat
+/// the watermark as unknown.
 const FAILED: [u8; 8] = *b"LOCKFAIL";
 const LEN: usize = 20;
-/// Disk space of each file, in bytes.
+/// The disk space preallocated for a watermark file, in bytes.
 const BLOCK: u64 = 4096;
 
 /// An open watermark file.
@@ -41,7 +42,7 @@ pub(crate) struct Watermark {
     file: File,
     path: PathBuf,
     kind: Kind,
-    /// Whether a sync has failed, now or before this was opened.
+    /// Whether a sync has failed, in this process or an earlier one.
     has_failed: AtomicBool,
 }
 
@@ -56,8 +57,8 @@ impl Watermark {
             .open(&path)
             .map_err(io_at("open", &path))?;
         if file.metadata().map_err(io_at("look at", &path))?.len() == 0 {
-            // Allocates the file's block before the first write. If that fails, a full disk leaves an old
-            // number in the file.
+            // Preallocate the file's block, as a best effort. Without it, a full disk merely leaves the
+            // watermark stale.
             let _ = write_in_place(&file, dir).and_then(|()| {
                 fallocate(&file, FallocateFlags::KEEP_SIZE, 0, BLOCK).map_err(io::Error::from)
             });
@@ -70,7 +71,8 @@ impl Watermark {
         &self.path
     }
 
-    /// Writes the number. The 20 bytes lie in one sector, so a crash leaves either the old or the new number.
+    /// Writes the watermark without syncing it. The 20 bytes lie in one sector, so a crash leaves either the
+    /// old or the new value.
     pub(crate) fn write(&self, number: u64) -> io::Result<()> {
         let mut bytes = [0; LEN];
         bytes[..8].copy_from_slice(if self.has_failed() { &FAILED } else { &self.kind.magic });
@@ -84,11 +86,12 @@ impl Watermark {
         self.file.sync_data()
     }
 
-    /// Records that a sync has failed. The record stays until [`Watermark::forget_failure`], even if other
-    /// numbers are written.
+    /// Sets the failed-sync marker. Later watermark updates preserve it until [`Watermark::forget_failure`]
+    /// is called.
     pub(crate) fn note_failure(&self, number: u64) {
         self.has_failed.store(true, Ordering::Release);
-        // The disk may refuse it, but the page cache has it.
+        // Ignore errors: even if the disk rejects the write, the next process finds the marker in the page
+        // cache.
         let _ = self.write(number).and_then(|()| self.sync());
     }
 
@@ -97,7 +100,7 @@ impl Watermark {
         self.has_failed.load(Ordering::Acquire)
     }
 
-    /// Clears the record of a failed sync, once its consequences are dealt with.
+    /// Clears the failed-sync marker. The caller must already have handled the possible data loss.
     pub(crate) fn forget_failure(&self, number: u64) -> io::Result<()> {
         self.has_failed.store(false, Ordering::Release);
         self.write(number)?;
@@ -105,32 +108,32 @@ impl Watermark {
     }
 }
 
-/// Records in a journal's directory that a sync has failed there.
+/// Sets the failed-sync marker for the journal in `dir`, as a best effort.
 pub(crate) fn note_failed_sync(dir: &Path) {
     if let Ok(mark) = Watermark::open(dir, SYNCED) {
         mark.note_failure(read(dir).unwrap_or(0));
     }
 }
 
-/// Whether a sync has failed in this directory and its consequences are not dealt with yet.
+/// Whether the journal in `dir` has a failed-sync marker that has not been cleared.
 pub(crate) fn has_failed_sync(dir: &Path) -> bool {
     bytes_of(dir, SYNCED).is_some_and(|bytes| bytes[..8] == FAILED)
 }
 
-/// The last number that the disk has confirmed for the journal in this directory; `None` if the file is
-/// missing or not valid.
+/// Reads the sync watermark of the journal in `dir`: the last record known to be on disk. Returns `None` if
+/// the file is missing or invalid.
 #[must_use]
 pub fn read(dir: &Path) -> Option<u64> {
     read_kind(dir, SYNCED)
 }
 
-/// Reads the number of either file.
+/// Reads the value of a watermark file. Returns `None` if the file is missing or invalid.
 pub(crate) fn read_kind(dir: &Path, kind: Kind) -> Option<u64> {
     let bytes = bytes_of(dir, kind)?;
     Some(u64::from_le_bytes(bytes[8..16].try_into().ok()?))
 }
 
-/// Reads and checks a file of this kind.
+/// Reads a watermark file and validates its magic bytes and checksum.
 fn bytes_of(dir: &Path, kind: Kind) -> Option<[u8; LEN]> {
     let bytes: [u8; LEN] = std::fs::read(dir.join(kind.name)).ok()?.as_slice().try_into().ok()?;
     let is_known = bytes[..8] == kind.magic || kind.magic == SYNCED.magic && bytes[..8] == FAILED;

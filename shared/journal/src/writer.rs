@@ -1,4 +1,9 @@
-//! The writer's side of a journal: append, read back, truncate.
+//! The writer's half of a journal: append, read back and truncate.
+//!
+//! Each message is checked against its predecessor, so the journal never contains a gap or a broken hash
+//! chain. A message is first *staged* in a buffer, so that a batch needs only one write. It is then *written*
+//! to the segment, where it survives a process crash, and finally *synced* to disk by the [`Syncer`] on
+//! another thread.
 
 use crate::error::{JournalError, RecordFault, io_at};
 use crate::files::{open_to_write, sync_dir};
@@ -15,32 +20,34 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use wire::{Event, Frame, FrameError, Position};
 
-/// The journal of one stream. Its single writer may also read; another thread has the [`Syncer`].
+/// An append-only journal of frames or events. Its single writer may also read from it, while another thread
+/// runs the [`Syncer`].
 #[derive(Debug)]
 pub struct Journal {
     shared: Arc<Shared>,
     stream: Stream,
     cluster: u64,
-    /// Ascending, without gaps, never empty. The last one is being written.
+    /// The mapped segments in ascending order, without gaps. Never empty; the last one is active.
     segments: Vec<MappedSegment>,
-    /// Position of the last record, which may be staged.
+    /// The position of the last record, including staged records.
     last: Position,
-    /// Records behind the end of the last segment, which has room for them and has them in its index.
+    /// Buffered records that have not been written yet. They are known to fit in the active segment and are
+    /// already in its index.
     staged: Vec<u8>,
-    /// The number of these records.
+    /// The number of records in `staged`.
     staged_count: u64,
     stats: Stats,
 }
 
-/// Staged records are written when they have so many bytes, while they are still in the caches.
+/// The staging buffer is flushed at this size, while its contents are still in the CPU cache.
 const MAX_STAGED_BYTES: usize = 128 << 10;
 
 /// A mapped segment.
 #[derive(Debug)]
 pub(crate) struct MappedSegment {
-    /// Position of the record before the first one.
+    /// The position of the record that precedes this segment.
     pub(crate) before: Position,
-    /// Offset behind the last record.
+    /// The offset just past the last written record.
     pub(crate) end: usize,
     pub(crate) index: RecordIndex,
     pub(crate) map: SegmentMap,
@@ -54,7 +61,7 @@ pub struct Stats {
     pub records: u64,
     /// Length of the appended messages, padding included, in bytes.
     pub bytes: u64,
-    /// Segments begun.
+    /// The number of rollovers to a new segment.
     pub segments_begun: u64,
     /// Segments that the writer had to prepare itself, because no spare was ready.
     pub prepared_inline: u64,
@@ -78,7 +85,7 @@ impl MappedSegment {
 }
 
 impl Journal {
-    /// Locks the directory, verifies every record, cuts a torn end and maps all segments.
+    /// Locks the directory, verifies every record, truncates a torn tail and maps all segments.
     ///
     /// `progress` is called at the start of each segment and periodically within one.
     pub fn open(
@@ -100,24 +107,26 @@ impl Journal {
         Ok((journal, opened))
     }
 
-    /// Appends one message exactly as it was sent. It must be complete and the next one; a frame must be
-    /// stamped after the last one. The message is then *written*; [`Journal::synced`] tells when it is
-    /// *synced*. After an error nothing was written.
+    /// Appends one message exactly as it was sent. It must be intact and have the next sequence number; a
+    /// frame must also continue the hash chain. On return the message is *written*, and [`Journal::synced`]
+    /// tells when it is *synced*. On error, the message is not written.
     ///
     /// # Errors
-    /// [`JournalError::Refused`] for a message that is not the next one, [`JournalError::NoSpace`] if no
-    /// further segment can be allocated (the call may be repeated), [`JournalError::Failed`] after a failed
-    /// sync (final).
+    /// [`JournalError::Refused`] if the message is invalid or out of sequence, [`JournalError::NoSpace`] if a
+    /// new segment cannot be allocated (retryable), and [`JournalError::Failed`] after a failed sync
+    /// (permanent).
     pub fn append(&mut self, message: &[u8]) -> Result<(), JournalError> {
         self.stage(message, check_record(self.stream, self.last, message)).map(|()| self.write_staged())
     }
 
-    /// Like [`Journal::append`], for a frame that was read: its checksum is not computed again. It is only *written* by
-    /// [`Journal::write_staged`], in one step with the others. Until then it is lost with the process, and [`Journal::iter_from`],
-    /// [`Journal::bytes`] and the [`Syncer`] do not see it.
+    /// Buffers an already parsed frame for a batched append, without recomputing its checksum.
+    ///
+    /// The frame is not guaranteed to be *written* until [`Journal::write_staged`]. While staged, it would be
+    /// lost in a process crash and is invisible to [`Journal::iter_from`], [`Journal::bytes`] and the
+    /// [`Syncer`].
     ///
     /// # Errors
-    /// As there.
+    /// See [`Journal::append`].
     #[inline]
     pub fn stage_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
         let checked = match self.stream {
@@ -127,10 +136,10 @@ impl Journal {
         self.stage(frame.bytes(), checked)
     }
 
-    /// The same for an event.
+    /// Buffers an already parsed event for a batched append, like [`Journal::stage_frame`].
     ///
     /// # Errors
-    /// As there.
+    /// See [`Journal::append`].
     #[inline]
     pub fn stage_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
         let checked = match self.stream {
@@ -176,12 +185,13 @@ impl Journal {
         self.shared.appended.store(self.last.seq.0, Ordering::Release);
     }
 
-    /// The number of the last message that is written.
+    /// The sequence number of the last written message, excluding staged ones.
     fn written(&self) -> u64 {
         self.last.seq.0 - self.staged_count
     }
 
-    /// The message with this number, read in place.
+    /// Returns the message with this sequence number without copying it, or `None` if it is archived or not
+    /// yet appended.
     #[must_use]
     pub fn get(&self, number: u64) -> Option<&[u8]> {
         if number > self.last.seq.0 {
@@ -198,7 +208,8 @@ impl Journal {
         Some(segment.message(offset))
     }
 
-    /// All messages from this number on, in order; from the first one held if that is later.
+    /// Iterates over the written messages from `number` on, or from the first unarchived one if that is
+    /// later.
     #[must_use]
     pub fn iter_from(&self, number: u64) -> Records<'_> {
         let number = number.max(self.first());
@@ -211,26 +222,27 @@ impl Journal {
         Records { segments, offset: offset.expect("the number is held") }
     }
 
-    /// The first number held; [`Journal::next`] if the journal is empty. It rises when the syncing thread
-    /// archives segments.
+    /// The sequence number of the first unarchived record, or [`Journal::next`] if the journal is empty. It
+    /// increases when the syncing thread archives segments.
     #[must_use]
     pub fn first(&self) -> u64 {
         self.held()[0].first()
     }
 
-    /// The number of the next message.
+    /// The sequence number that the next appended message must have.
     #[must_use]
     pub fn next(&self) -> u64 {
         self.last.seq.0 + 1
     }
 
-    /// Position of the last message; for events only its number.
+    /// The position of the last message. For events, only `seq` is set.
     #[must_use]
     pub fn last_position(&self) -> Position {
         self.last
     }
 
-    /// Position of a message held, or of the one before the first; for events only the number.
+    /// Returns the position of record `number`, if it is in the journal or immediately precedes its first
+    /// record. For events, only `seq` is set.
     #[must_use]
     pub fn position_of(&self, number: u64) -> Option<Position> {
         if number >= self.last.seq.0 {
@@ -247,41 +259,41 @@ impl Journal {
         })
     }
 
-    /// The last number that the disk has confirmed. Never above the last one appended.
+    /// The sequence number of the last synced record. Never above the last appended one.
     #[must_use]
     pub fn synced(&self) -> u64 {
         self.shared.synced()
     }
 
-    /// Checks that no write to the disk has failed since the journal was opened.
+    /// Checks that no disk write has failed since the journal was opened.
     ///
     /// # Errors
-    /// [`JournalError::Failed`]: final.
+    /// [`JournalError::Failed`], which is permanent.
     pub fn healthy(&self) -> Result<(), JournalError> {
         self.shared.healthy()
     }
 
-    /// Whether a sync has failed, in this process or an earlier one, and [`Syncer::forget_failed_sync`] was
-    /// not called since. Records that this journal had confirmed may then be lost, although all that it holds
-    /// is complete and on the disk.
+    /// Whether a sync has failed, in this process or an earlier one, and [`Syncer::forget_failed_sync`] has
+    /// not been called since. If so, previously acknowledged records may have been lost, even though the
+    /// records found on opening are intact and on disk.
     #[must_use]
     pub fn has_failed_sync(&self) -> bool {
         self.shared.has_failed_sync()
     }
 
-    /// Length of the records held, padding included, in bytes.
+    /// The total size of the unarchived records in bytes, including padding.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.held().iter().map(|segment| (segment.end - HEADER_LEN) as u64).sum()
     }
 
-    /// What the journal has done since it was opened.
+    /// Counters since the journal was opened.
     #[must_use]
     pub fn stats(&self) -> Stats {
         self.stats
     }
 
-    /// Number of segments held.
+    /// The number of unarchived segments.
     #[must_use]
     pub fn segments(&self) -> usize {
         self.held().len()
@@ -293,15 +305,15 @@ impl Journal {
         &self.shared.dir
     }
 
-    /// The disk's side, for a thread that may block. One is enough. It keeps the directory locked until it is
-    /// dropped.
+    /// Returns a handle for doing the blocking disk work on another thread. One handle is enough. It keeps
+    /// the directory locked until it is dropped.
     #[must_use]
     pub fn syncer(&self) -> Syncer {
         Syncer::new(Arc::clone(&self.shared))
     }
 
-    /// Syncs all appended records and the watermark in the calling thread: for an orderly end, or if there is
-    /// no syncing thread.
+    /// Syncs all appended records and the watermark on the calling thread. Use this for a clean shutdown, or
+    /// when there is no syncing thread.
     pub fn sync_now(&mut self) -> Result<u64, JournalError> {
         self.write_staged();
         let synced = self.syncer().sync_once()?;
@@ -309,12 +321,11 @@ impl Journal {
         Ok(synced)
     }
 
-    /// Removes all records after `number`. That is synced when this returns, and syncs that were running
-    /// confirm nothing.
+    /// Durably removes all records after `number`. Syncs that are in progress will not raise the watermark.
     ///
     /// # Errors
-    /// [`JournalError::Truncation`] if the journal does not hold that number, and nothing happened. Any other
-    /// error is final.
+    /// [`JournalError::Truncation`] if `number` is outside the journal, which is then unchanged. Any other
+    /// error fails the journal permanently.
     pub fn truncate_after(&mut self, number: u64) -> Result<(), JournalError> {
         self.shared.healthy()?;
         self.write_staged();
@@ -330,7 +341,8 @@ impl Journal {
         Ok(())
     }
 
-    /// From the end to the front, so that a crash in between leaves a journal that is only longer.
+    /// Removes the records after `position`, newest first, so that a crash leaves a valid journal that is
+    /// merely longer than intended.
     fn truncate_to(&mut self, position: Position) -> Result<(), JournalError> {
         let number = position.seq.0;
         self.release_archived();
@@ -367,7 +379,7 @@ impl Journal {
         self.shared.end_truncation(number, (first, Arc::new(file))).map_err(io_at("sync", &path))
     }
 
-    /// Continues in the spare segment, or in one prepared here if there is none.
+    /// Rolls over to the spare segment, allocating one inline if none is ready.
     fn begin_next_segment(&mut self) -> Result<(), JournalError> {
         let spare = match self.shared.take_spare() {
             Some(spare) => spare,
@@ -396,12 +408,12 @@ impl Journal {
         Ok(())
     }
 
-    /// The segments that are not archived: at least the one being written.
+    /// The unarchived segments, which always include the active one.
     fn held(&self) -> &[MappedSegment] {
         &self.segments[self.segments_up_to(self.shared.archived())..]
     }
 
-    /// Hands archived segments to the syncing thread.
+    /// Hands archived segments to the syncing thread to be unmapped.
     fn release_archived(&mut self) {
         let archived = self.segments_up_to(self.shared.archived());
         if archived > 0 {
@@ -409,7 +421,7 @@ impl Journal {
         }
     }
 
-    /// Number of segments that begin at or before this number.
+    /// Counts the segments that start at or before record `number`.
     fn segments_up_to(&self, number: u64) -> usize {
         self.segments.partition_point(|segment| segment.first() <= number)
     }

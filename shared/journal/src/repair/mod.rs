@@ -1,8 +1,9 @@
-//! Repairs a damaged segment in place, from its own intact records and from other copies of the same stream.
+//! Repairs a damaged segment in place, using its own intact records and other copies of the same stream.
 //!
-//! Nothing is taken on trust. The repaired records must have the hash of the segment's seal, or their chain must lead to an intact
-//! later record of this journal. So a repair restores exactly what was there, and damage that may include the journal's end cannot be
-//! repaired.
+//! The copies are not trusted. The repaired records must match the hash in the segment's seal, or their hash
+//! chain must lead to an intact later record in this journal. A repair therefore restores exactly the
+//! original contents. Damage that may extend to the journal's end cannot be repaired, because there is
+//! nothing to verify it against.
 
 mod patch;
 mod range;
@@ -17,17 +18,18 @@ use crate::JournalError;
 /// Why damage was not repaired.
 #[derive(Debug, thiserror::Error)]
 pub enum RepairError {
-    /// Nothing proves what the damaged records were.
+    /// There is no seal or intact later record against which to verify a repair.
     #[error("no intact record follows the damage, so it may include the end")]
     NoProof,
     /// No source has the damaged records.
     #[error("no other copy has the numbers {first} to {last} intact{}", if *.is_final { "" } else { ", but not all could be asked" })]
     NoCopy {
-        /// The first number that is missing, or the first of the segment.
+        /// The first missing sequence number, or the segment's first if the damage could not be narrowed
+        /// down.
         first: u64,
-        /// The last one.
+        /// The last sequence number of the missing range.
         last: u64,
-        /// Whether all sources have answered.
+        /// Whether every source responded. If not, a retry may succeed.
         is_final: bool,
     },
     /// The files cannot be read or written.

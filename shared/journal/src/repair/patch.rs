@@ -1,4 +1,4 @@
-//! What has to be written into a damaged segment, and the writing.
+//! Computes and applies the page-level patch that repairs a damaged segment.
 
 use super::Rebuilt;
 use super::salvage::{header_of, read_from_disk, records_of};
@@ -14,20 +14,22 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use wire::Frame;
 
-/// The pages of a segment that differ from what it must hold.
+/// The pages that must be rewritten to repair a segment.
 #[derive(Debug)]
 pub struct Patch {
     first: u64,
     segment_len: u64,
-    /// Each page's offset, its right bytes, and those that were found.
+    /// For each page: its offset, the correct bytes, and the damaged bytes found on disk.
     pages: Vec<(u64, Vec<u8>, Vec<u8>)>,
 }
 
-/// Finds out what the segment with this first number must hold. `None` if it holds that. `number` is the first record that is known to
-/// be damaged: the last segment is repaired up to the next intact record.
+/// Plans the repair of the segment that starts at record `first`. Returns `None` if the segment is intact.
+///
+/// `number` is the first record known to be damaged. The journal's last segment is repaired only up to the
+/// next intact record from there.
 ///
 /// # Errors
-/// The segment cannot be repaired, or not now.
+/// The segment cannot be repaired, possibly only because a source is unavailable.
 pub fn plan(
     dir: &Path,
     options: &Options,
@@ -55,7 +57,7 @@ pub fn plan(
     if is_closed {
         image.resize(usize::try_from(segment_len).expect("at most 2 GiB"), 0);
     } else if found.len() as u64 != segment_len {
-        // The last segment is cut, and may have lost records.
+        // The last segment's file has the wrong length, so it may have lost an unknown number of records.
         return Err(RepairError::NoProof);
     }
     let differing = (0..).step_by(ALIGNMENT).zip(image.chunks(ALIGNMENT)).filter_map(|(at, right)| {
@@ -70,11 +72,11 @@ pub fn plan(
     }))
 }
 
-/// A segment as it is on disk, and its proven records.
+/// A segment's on-disk bytes, together with the verified records that it should contain.
 struct Restored {
     found: Vec<u8>,
     header: Option<Header>,
-    /// It has a seal or a successor.
+    /// Whether the segment is sealed or followed by another, so that its last record is known.
     is_closed: bool,
     rebuilt: Rebuilt,
 }
@@ -100,7 +102,8 @@ fn restore(
     let (last, end) = match (hash_and_last, next) {
         (Some((_, last)), _) => (last, None),
         (None, Some(next)) => match read_header(dir, next).filter(|header| is_ours(header, next)) {
-            // That header is damaged too. The next segment's own proof covers the position before it.
+            // The next segment's header is damaged too. Reconstruct that segment first, which yields the
+            // verified position at which this one ends.
             None if stream == Stream::Frames => {
                 (next - 1, Some(restore(dir, options, next, next, sources)?.rebuilt.0))
             }
@@ -125,12 +128,12 @@ fn read_header(dir: &Path, first: u64) -> Option<Header> {
 }
 
 impl Patch {
-    /// Writes and syncs the pages, and returns the segment's path. The caller keeps the journal from being truncated. After a crash in
-    /// between, the rest of the damage is found again.
+    /// Writes and syncs the corrected pages, and returns the segment's path. The caller must prevent a
+    /// concurrent truncation. If a crash interrupts the repair, the remaining damage is detected again.
     pub(crate) fn apply(&self, dir: &Path) -> Result<PathBuf, JournalError> {
         let path =
             files::find_segment(dir, self.first).unwrap_or_else(|| files::segment_path(dir, self.first));
-        // The evidence is worth no repair: the disk may be full.
+        // Saving the damaged pages is best effort: a full disk must not prevent the repair.
         let _ = self.keep_damaged_pages(dir);
         let file = File::options()
             .write(true)
@@ -148,7 +151,8 @@ impl Patch {
         Ok(path)
     }
 
-    /// Appends to `damaged/FIRST.pages` each replaced page, behind its offset and its length as little-endian u64.
+    /// Appends the damaged pages to `damaged/FIRST.pages`, each preceded by its offset and length as
+    /// little-endian u64.
     fn keep_damaged_pages(&self, dir: &Path) -> std::io::Result<()> {
         let damaged = dir.join(retention::DAMAGED);
         std::fs::create_dir_all(&damaged)?;

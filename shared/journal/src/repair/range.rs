@@ -1,4 +1,5 @@
-//! Puts a range of records together from several copies, each of which may be damaged or of another history. No I/O.
+//! Reassembles a range of records from several copies, any of which may be damaged or come from a divergent
+//! history. No I/O.
 
 use super::RepairError;
 use crate::segment::check_record;
@@ -8,41 +9,43 @@ use std::ops::RangeInclusive;
 use wire::event::{PublishingEngine, set_publisher};
 use wire::{Event, Frame, Position, Seq};
 
-/// Messages that have passed their checksum, by number.
+/// Messages with valid checksums, keyed by sequence number.
 pub type Records = BTreeMap<u64, Box<[u8]>>;
 
-/// The position before a range, and its records.
+/// A reassembled range: the position that precedes it, and its records.
 pub type Rebuilt = (Position, Vec<Box<[u8]>>);
 
-/// Another copy of a stream.
+/// Another copy of a journal, from which damaged records can be fetched.
 pub trait RecordSource {
-    /// The intact records that it has among these numbers; `None` if it cannot be asked now.
+    /// Returns the source's intact records in the range `numbers`, or `None` if the source is currently
+    /// unavailable.
     fn fetch(&mut self, stream: Stream, numbers: RangeInclusive<u64>) -> Option<Records>;
 }
 
-/// A range of a journal with damage in it, and what is known about it.
+/// A damaged range of a journal, with the values against which a repair can be verified.
 #[derive(Clone, Copy, Debug)]
 pub struct DamagedRange {
     /// The stream.
     pub stream: Stream,
-    /// The first number.
+    /// The sequence number of the first record in the range.
     pub first: u64,
-    /// The last number.
+    /// The sequence number of the last record in the range.
     pub last: u64,
-    /// The position before the first frame, if the damage has spared it.
+    /// The position before the first frame, if the segment header is intact.
     pub before: Option<Position>,
-    /// The position of the last frame, if it is known. Its chain covers all frames before.
+    /// The position of the last frame, if known. Its chain hash verifies all earlier frames.
     pub end: Option<Position>,
     /// The hash of the range's seal, if it has one.
     pub hash: Option<Digest>,
 }
 
 impl DamagedRange {
-    /// The position before the range, and its records. Sources are asked one after the other until the range is proven: first for the
-    /// records that `own` lacks, then for all.
+    /// Reassembles the range from the local intact records in `own` and from `sources`. The sources are
+    /// queried in turn until the result verifies: first for only the missing records, then for the whole
+    /// range.
     ///
     /// # Errors
-    /// Nothing could prove the range, or the copies together do not have it.
+    /// There is nothing to verify the range against, or the copies together do not contain it.
     pub fn rebuild(
         &self,
         own: &Records,
@@ -54,7 +57,8 @@ impl DamagedRange {
         if let Some(rebuilt) = self.assemble(&[own]) {
             return Ok(rebuilt);
         }
-        // The frame before the range has the position that a damaged header lacks.
+        // Include the frame before the range. It supplies the starting position if the segment header is
+        // damaged.
         let all = self.first.saturating_sub(1).max(1)..=self.last;
         let lacks =
             |number: &u64| !own.contains_key(number) && (*number >= self.first || self.before.is_none());
@@ -81,7 +85,8 @@ impl DamagedRange {
         Err(RepairError::NoCopy { first, last, is_final })
     }
 
-    /// Where histories fork, the next frame of either fits. So each copy gets its turn as the first.
+    /// Tries to assemble the range with each copy in turn as the preferred one. Where two histories fork,
+    /// both next frames continue the chain, so a single greedy pass could follow the wrong branch.
     fn assemble_in_any_order(&self, own: &Records, copies: &[Records]) -> Option<Rebuilt> {
         (0..copies.len()).find_map(|turn| {
             let others: Vec<_> = copies[turn..].iter().chain(&copies[..turn]).collect();
@@ -90,7 +95,8 @@ impl DamagedRange {
         })
     }
 
-    /// Takes each record from the first copy in which it follows the one before.
+    /// Takes each record from the first copy that has a valid successor to the previous record, then verifies
+    /// the result against the seal or the end position.
     fn assemble(&self, copies: &[&Records]) -> Option<Rebuilt> {
         let previous = self.first - 1;
         let is_plain = self.stream == Stream::Events || previous == 0;
@@ -115,7 +121,8 @@ impl DamagedRange {
     }
 }
 
-/// Loggers can have the same event from different engines. This gives each the engine of its neighbour in the own journal.
+/// Rewrites each fetched event's publisher fields to match its neighbour in the local journal. Another logger
+/// may have received the same event from a different engine, and its bytes would then not match our seal.
 fn take_publishers(events: &mut Records, own: &Records) {
     for (number, event) in events {
         let neighbour = own.range(..*number).next_back().or_else(|| own.range(*number..).next());

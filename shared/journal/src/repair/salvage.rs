@@ -1,4 +1,4 @@
-//! Finds the intact records of segments, also behind damage.
+//! Recovers the intact records from segments, including those that follow a damaged region.
 
 use super::{RecordSource, Records};
 use crate::disk_reader::{ALIGNMENT, DiskReader};
@@ -9,12 +9,14 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use wire::prelude;
 
-/// Bytes that are read at once.
+/// The size of each read, in bytes.
 const READ_LEN: usize = 256 << 10;
-/// Stands for the bytes of a page that the disk cannot read. No record and no padding looks like this.
+/// The filler byte for pages that the disk cannot read. Such a page cannot be mistaken for records or
+/// padding.
 const UNREADABLE: u8 = 0xFF;
 
-/// The messages among these bytes that pass their checksum, each with its number. Records begin at multiples of eight bytes.
+/// Yields every message in `bytes` that has a valid checksum, with its sequence number. After damage, the
+/// search resumes at each 8-byte boundary.
 pub fn intact_records(mut bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
     std::iter::from_fn(move || {
         while bytes.len() >= prelude::PRELUDE_LEN {
@@ -32,7 +34,7 @@ pub fn intact_records(mut bytes: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
     })
 }
 
-/// A whole file as the disk has it.
+/// Reads a whole file, bypassing the page cache. Unreadable pages are filled with `UNREADABLE`.
 pub(super) fn read_from_disk(path: &Path) -> Result<Vec<u8>, JournalError> {
     let disk = DiskReader::open(path).map_err(io_at("open", path))?;
     let len = std::fs::metadata(path).map_err(io_at("look at", path))?.len().min(crate::MAX_SEGMENT_LEN);
@@ -45,7 +47,7 @@ pub(super) fn read_from_disk(path: &Path) -> Result<Vec<u8>, JournalError> {
     for (at, piece) in (0..).step_by(READ_LEN).zip(bytes.chunks_mut(READ_LEN)) {
         if read_into(piece, at).is_err() {
             for (at, page) in (at..).step_by(ALIGNMENT).zip(piece.chunks_mut(ALIGNMENT)) {
-                // An unreadable page is damage like any other.
+                // Retry page by page. A page that still fails keeps its filler and is treated as damage.
                 let _ = read_into(page, at);
             }
         }
@@ -53,12 +55,13 @@ pub(super) fn read_from_disk(path: &Path) -> Result<Vec<u8>, JournalError> {
     Ok(bytes)
 }
 
-/// The header of a segment's bytes, if it is intact.
+/// Parses the header at the start of a segment's bytes. Returns `None` if it is damaged.
 pub(super) fn header_of(bytes: &[u8]) -> Option<Header> {
     Header::of(bytes.first_chunk()?).ok()
 }
 
-/// The records of a segment's bytes among these numbers. One of another cluster or stream has none.
+/// Extracts a segment's intact records in the range `numbers`. Returns none if the header names another
+/// cluster or stream.
 pub(super) fn records_of(
     bytes: &[u8],
     cluster: u64,
@@ -75,7 +78,8 @@ pub(super) fn records_of(
     records
 }
 
-/// The intact records of a journal among these numbers, archived ones included. It takes no lock and changes nothing.
+/// Returns a journal's intact records in the range `numbers`, including archived ones. Takes no lock and
+/// changes nothing.
 ///
 /// # Errors
 /// The directory cannot be read.
@@ -95,12 +99,12 @@ pub fn salvage(
     Ok(records)
 }
 
-/// A directory with segments: an archive or a backup.
+/// A repair source that reads segments from a directory, such as an archive or a backup.
 #[derive(Clone, Debug)]
 pub struct DirectorySource {
     /// The directory.
     pub dir: PathBuf,
-    /// The cluster, by [`wire::cluster_id`].
+    /// The cluster id, as computed by [`wire::cluster_id`].
     pub cluster: u64,
 }
 

@@ -1,7 +1,12 @@
-//! Admission control: commands get their numbers here, and overload is refused before a command has one.
+//! Admission control: numbers a gateway's commands and limits how many are in flight.
 //!
-//! A command that has a number is kept and sent again until it is committed, so the number of those commands
-//! is bounded.
+//! Once a command has a number, the gateway keeps it and retransmits it until it commits. Excess load must
+//! therefore be rejected before numbering. The numbered but uncommitted commands form the *command window*,
+//! whose size is bounded.
+//!
+//! New orders are shed from when the window is 90% full until it drops below 70%, and whenever the cluster
+//! reports overload. The remaining capacity is left for requests such as cancels and logouts, which reduce
+//! risk.
 
 use crate::{CommandId, Out, SessionOutput};
 use cluster::GatewayInstance;
@@ -11,19 +16,19 @@ use wire::command::GatewayOpen;
 use wire::frame::{self, Origin};
 use wire::{AttachmentBuffer, CommandBody, ExtraCommandBody, Incarnation, MAX_FRAME_LEN, Nanos, SourceSeq};
 
-/// What can be accepted at the moment.
+/// The backpressure level, which determines the commands that the gateway accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pressure {
     /// Everything is accepted.
     Normal,
     /// New orders are refused. Cancels and logouts are accepted: they reduce risk.
     Shedding(Overload),
-    /// Nothing is accepted.
+    /// The command window is full, so no command can be sent.
     Full(Overload),
 }
 
-/// The log shows a later incarnation of this gateway, or another process in the same one. The sequencer
-/// accepts nothing more from this process.
+/// This process has been fenced: the log shows a later incarnation of the gateway, or another process using
+/// the same incarnation. The sequencer accepts no further commands from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Superseded {
     /// The incarnation of this process.
@@ -46,40 +51,40 @@ impl fmt::Display for Superseded {
 
 impl std::error::Error for Superseded {}
 
-/// Counts the commands that have a number and are not committed yet. A command that is only sequenced still
-/// counts: a change of sequencers can take it back.
+/// Tracks the command window: the commands that are numbered but not yet committed. A sequenced command
+/// counts until it commits, because a sequencer failover can roll it back.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Admission {
-    /// The last number that was given.
+    /// The last command number assigned.
     numbered: u64,
-    /// The last number that is committed.
+    /// The number of the last committed command.
     committed: u64,
     in_flight: WatermarkGauge,
-    /// Why the exchange accepts no new orders, if it does not.
+    /// The reason why the cluster is overloaded, if it is.
     exchange: Option<Overload>,
 }
 
 impl Admission {
-    /// At most `limit` commands are in flight.
+    /// Creates an empty window for at most `limit` commands in flight.
     #[must_use]
     pub fn new(limit: u64) -> Self {
         Self { numbered: 0, committed: 0, in_flight: WatermarkGauge::new(limit), exchange: None }
     }
 
-    /// Sets why the exchange accepts no new orders, if it does not.
+    /// Sets or clears the reason why the cluster cannot accept new orders.
     #[inline]
     pub fn set_exchange_overload(&mut self, overload: Option<Overload>) {
         self.exchange = overload;
     }
 
-    /// Why new orders are refused, if they are. The exchange's reason goes before this gateway's own.
+    /// The reason for shedding new orders, if any. Cluster overload takes precedence over this gateway's own.
     #[must_use]
     #[inline]
     pub fn overload(&self) -> Option<Overload> {
         self.exchange.or_else(|| self.in_flight.is_high().then_some(Overload::Gateway))
     }
 
-    /// What can be accepted now.
+    /// The current backpressure level.
     #[must_use]
     #[inline]
     pub fn pressure(&self) -> Pressure {
@@ -90,7 +95,7 @@ impl Admission {
         }
     }
 
-    /// Returns the next number.
+    /// Assigns the next command number. Panics if the command window is full.
     #[inline]
     pub fn next_number(&mut self) -> u64 {
         assert!(self.in_flight() < self.limit(), "a command was numbered though nothing could be accepted");
@@ -99,7 +104,7 @@ impl Admission {
         self.numbered
     }
 
-    /// The command of this number is committed.
+    /// Records that the commands up to `number` have committed.
     pub fn handle_committed(&mut self, number: u64) {
         assert!(
             number <= self.numbered,
@@ -110,19 +115,19 @@ impl Admission {
         self.in_flight.update(self.in_flight());
     }
 
-    /// The last number that was given.
+    /// The last command number assigned.
     #[must_use]
     pub fn numbered(&self) -> u64 {
         self.numbered
     }
 
-    /// Commands that have a number and are not committed.
+    /// How many commands are numbered but not yet committed.
     #[must_use]
     pub fn in_flight(&self) -> u64 {
         self.numbered - self.committed
     }
 
-    /// The last number that is committed. Commands up to it need not be sent again.
+    /// The number of the last committed command. Commands up to it need no retransmission.
     #[must_use]
     pub fn committed(&self) -> u64 {
         self.committed
@@ -135,22 +140,22 @@ impl Admission {
     }
 }
 
-/// Numbers commands and hands them to the link.
+/// Numbers and encodes commands, and passes them to the gateway's cluster link.
 pub struct CommandSender {
-    /// Incarnation 0 until this process was given one.
+    /// This gateway's id and incarnation. The incarnation is 0 until one has been assigned.
     pub instance: GatewayInstance,
     /// The commands in flight.
     pub admission: Admission,
     /// The latest incarnation of this gateway in the committed log.
     latest_incarnation: Incarnation,
-    /// What is attached to the next command.
+    /// The attachments for the next command. Sending a command clears them.
     pub attached: AttachmentBuffer,
-    /// Memory for a frame with attachments.
+    /// A reusable buffer for frames with attachments.
     long_frame: Vec<u8>,
 }
 
 impl CommandSender {
-    /// For a process without an incarnation yet, with at most `limit` commands in flight.
+    /// Creates a sender that has no incarnation yet and allows `limit` commands in flight.
     #[must_use]
     pub fn new(gateway: wire::NodeId, limit: u64) -> Self {
         Self {
@@ -162,10 +167,11 @@ impl CommandSender {
         }
     }
 
-    /// Begins the incarnation that was issued to this process: sends its first command.
+    /// Starts the incarnation assigned to this process by sending its first command, `GatewayOpen`.
     ///
     /// # Errors
-    /// The log shows a later incarnation, and the sequencer would accept nothing of this one.
+    /// The log already shows this incarnation or a later one, so the sequencer would not accept this
+    /// process's commands.
     pub fn begin(&mut self, now: Nanos, incarnation: Incarnation, out: Out<'_>) -> Result<(), Superseded> {
         assert!(
             self.instance.incarnation == Incarnation(0),
@@ -181,11 +187,11 @@ impl CommandSender {
         Ok(())
     }
 
-    /// Takes a committed command of this gateway, of any incarnation.
+    /// Records a committed command from any incarnation of this gateway.
     ///
     /// # Errors
-    /// Another incarnation has begun, or another process has the same one. The sequencer accepts nothing more
-    /// of this process.
+    /// A later incarnation has started, or another process is using this one. The sequencer accepts no
+    /// further commands from this process.
     pub fn handle_committed(&mut self, command: CommandId) -> Result<(), Superseded> {
         let own = self.instance.incarnation;
         let CommandId { incarnation, number } = command;
@@ -193,7 +199,8 @@ impl CommandSender {
         if self.instance.incarnation == Incarnation(0) || incarnation < own {
             return Ok(());
         }
-        // A number that this process never gave comes from another process in the same incarnation.
+        // A command number that this process never assigned must come from another process with the same
+        // incarnation.
         if incarnation > own || number > self.admission.numbered() {
             return Err(Superseded { own, later: incarnation });
         }
@@ -201,17 +208,17 @@ impl CommandSender {
         Ok(())
     }
 
-    /// Numbers a command and sends it. The caller has checked the pressure.
+    /// Numbers and sends a command. The caller must have checked that the pressure is not [`Pressure::Full`].
     pub fn send<B: CommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
         self.send_with(now, |to, origin| frame::write(to, origin, body), out);
     }
 
-    /// The same for a command of rules 6.
+    /// Like [`CommandSender::send`], for the extra command kinds that exist since rules version 6.
     pub fn send_extra<B: ExtraCommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
         self.send_encoded(now, B::KIND as u8, body.as_bytes(), out);
     }
 
-    /// The same for any kind.
+    /// Like [`CommandSender::send`], for an already encoded body of any kind.
     #[inline]
     pub fn send_encoded(&mut self, now: Nanos, kind: u8, body: &[u8], out: Out<'_>) {
         self.send_with(now, |to, origin| frame::write_any(to, origin, kind, body), out);
@@ -248,14 +255,14 @@ impl CommandSender {
     }
 }
 
-/// A level is high from this share of its capacity on, in per cent.
+/// The gauge turns high when the level reaches this percentage of its capacity.
 const HIGH_WATERMARK_PERCENT: u64 = 90;
-/// A high level stays high until it is below this share. The distance between both keeps a gateway from
-/// changing its mind with every order.
+/// The gauge stays high until the level falls below this percentage. The hysteresis keeps a gateway from
+/// flapping between accepting and shedding.
 const LOW_WATERMARK_PERCENT: u64 = 70;
 
-/// A level between two watermarks: high from ninety per cent of its capacity on, and until it is below
-/// seventy again.
+/// A fill-level gauge with hysteresis. It turns high at 90% of its capacity, and stays high until the level
+/// falls below 70%.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct WatermarkGauge {
     capacity: u64,
@@ -263,12 +270,12 @@ pub struct WatermarkGauge {
 }
 
 impl WatermarkGauge {
-    /// A level of zero.
+    /// Creates a gauge whose level is zero.
     pub const fn new(capacity: u64) -> Self {
         Self { capacity, is_high: false }
     }
 
-    /// Takes a new level. Returns whether it is high.
+    /// Updates the gauge with the current level, and returns whether it is high.
     #[inline]
     pub fn update(&mut self, level: u64) -> bool {
         let reaches = |percent: u64| level.saturating_mul(100) >= self.capacity.saturating_mul(percent);
@@ -276,12 +283,12 @@ impl WatermarkGauge {
         self.is_high
     }
 
-    /// Whether it is high.
+    /// Whether the level has reached the high watermark and not yet fallen below the low one.
     pub const fn is_high(&self) -> bool {
         self.is_high
     }
 
-    /// The level that is a hundred per cent.
+    /// The level that corresponds to 100%.
     pub const fn capacity(&self) -> u64 {
         self.capacity
     }

@@ -1,4 +1,4 @@
-//! A client's socket, plain or under TLS, nonblocking; and the CompIDs that a client's certificate names.
+//! A nonblocking client socket, with or without TLS. Also extracts the CompIDs from client certificates.
 
 use mio::net::TcpStream;
 use rustls::pki_types::CertificateDer;
@@ -11,13 +11,13 @@ use x509_cert::der::oid::ObjectIdentifier;
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
-/// Bytes that are encrypted at a time. TLS keeps no more than this for a slow reader.
+/// The maximum bytes to encrypt at a time. This bounds what the TLS layer buffers for a slow reader.
 const MAX_RECORD_BYTES: usize = 16 << 10;
-/// Reads of the socket for one read of the channel. A client that sends empty TLS records does not hold up
-/// the others.
+/// The maximum number of socket reads per channel read, so that a client sending empty TLS records cannot
+/// starve the others.
 const SOCKET_READS: usize = 32;
 
-/// The bytes of a client's connection.
+/// A client connection's byte stream.
 pub(crate) enum Channel {
     /// Not encrypted.
     Plain(TcpStream),
@@ -31,7 +31,7 @@ pub(crate) struct TlsSocket {
     tls: ServerConnection,
     /// The last read stopped before the socket was empty.
     more: bool,
-    /// Whether the client's certificate was returned, if it has one.
+    /// Whether `take_certificate` has already been called since the handshake finished.
     is_certificate_taken: bool,
 }
 
@@ -54,7 +54,7 @@ impl Channel {
         matches!(self, Self::Tls(socket) if socket.tls.is_handshaking())
     }
 
-    /// Whether a read that did not fill its buffer left something behind.
+    /// Whether more data may be available even though the last read did not fill its buffer.
     pub(crate) fn has_more(&self) -> bool {
         matches!(self, Self::Tls(socket) if socket.more)
     }
@@ -70,7 +70,8 @@ impl Channel {
         }
     }
 
-    /// Ends the TLS connection in order. What the socket does not accept at once is lost.
+    /// Sends a TLS `close_notify` alert, best effort: bytes that the socket does not accept immediately are
+    /// lost.
     pub(crate) fn send_close_notify(&mut self) {
         if let Self::Tls(socket) = self {
             socket.tls.send_close_notify();
@@ -80,8 +81,8 @@ impl Channel {
 }
 
 impl Read for Channel {
-    /// Like a socket: a buffer that is not filled means that there is nothing more, unless
-    /// [`Channel::has_more`].
+    /// Reads plaintext. A short read means that the socket is drained, unless [`Channel::has_more`] returns
+    /// true.
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
             Self::Plain(socket) => socket.read(buffer),
@@ -112,7 +113,7 @@ impl TlsSocket {
         let mut filled = 0;
         self.more = false;
         let ended = self.fill(buffer, &mut filled);
-        // Bytes before the end are returned first. The end comes again with the next read.
+        // Return any data before reporting EOF or an error, which the next read will encounter again.
         if filled > 0 { Ok(filled) } else { ended.map(|()| 0) }
     }
 
@@ -133,7 +134,7 @@ impl TlsSocket {
             }
             self.tls.read_tls(&mut self.socket)?;
             let taken = self.tls.process_new_packets();
-            // These are answers of the handshake, or the alert that says what was wrong.
+            // Flush handshake responses, or the alert that explains a failure.
             match self.write_records() {
                 Err(error) if error.kind() != ErrorKind::WouldBlock && taken.is_ok() => return Err(error),
                 _ => {}
@@ -145,7 +146,7 @@ impl TlsSocket {
     }
 
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // The next record is made when the socket has accepted the last one.
+        // Encrypt the next record only after the socket has accepted the previous one.
         self.write_records()?;
         let taken = self.tls.writer().write(&bytes[..bytes.len().min(MAX_RECORD_BYTES)])?;
         match self.write_records() {

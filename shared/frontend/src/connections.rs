@@ -1,4 +1,12 @@
-//! The clients' TCP connections: accept, read, write, close. Nonblocking and edge triggered.
+//! Accepts, reads, writes and closes the clients' TCP connections.
+//!
+//! One thread serves all clients, so no operation blocks and each duty cycle does a bounded amount of work.
+//! Readable connections take turns within a shared read budget, which keeps a busy client from starving the
+//! others. Output for a slow reader is buffered, and the frontend is notified when that buffer exceeds its
+//! limit.
+//!
+//! Polling is edge-triggered. A socket that was not read to the end raises no new event, so this module keeps
+//! its own queue of such sockets.
 
 use crate::channel::{Channel, certified_comp_ids};
 use crate::proxied::{Accepted, AwaitingHeader};
@@ -23,64 +31,65 @@ use wire::Nanos;
 
 /// The first connection's number. Lower poll tokens are those of the listeners.
 const FIRST_CONNECTION: u64 = 8;
-/// Reads of one connection before the others have their turn.
+/// The initial number of reads that a connection gets before the next connection's turn.
 const READS_PER_TURN: usize = 2;
-/// A turn that leaves bytes unread is followed by one twice as long, up to this.
+/// If a connection's turn leaves data unread, its next turn has twice as many reads, up to this limit.
 const MAX_READS_PER_TURN: usize = READS_PER_CYCLE;
-/// Time for a client to read what waits for it when its connection is to be closed.
+/// How long a closing connection waits for the client to read the remaining output.
 const CLOSE_TIMEOUT: Nanos = Nanos(5_000_000_000);
-/// Connections that are served in one cycle.
+/// The maximum number of poll events handled per cycle.
 const EVENTS_PER_CYCLE: usize = 1_024;
-/// Connections accepted in one cycle.
+/// The maximum number of connections accepted per listener and cycle.
 const ACCEPTS_PER_CYCLE: usize = 16;
-/// TLS handshakes in one cycle. Each takes time in which all clients wait.
+/// The maximum number of TLS handshake steps per cycle. Each is slow and delays all other clients.
 const HANDSHAKES_PER_CYCLE: usize = 1;
 
 struct Connection {
     stream: Channel,
     address: IpAddr,
-    /// Counts the connections of an address as long as it lives.
+    /// A clone of the address's `Arc`, whose reference count tracks the open connections from that address.
     _counter: Arc<()>,
     unsent: VecDeque<u8>,
-    /// The client has closed its side. After a short read the end is still to be read, and no event will
-    /// announce it again.
+    /// Whether the client has closed its side. If so, reading must continue after a short read, because no
+    /// further poll event will announce the EOF.
     is_peer_closed: bool,
     /// To be closed when everything is written.
     is_closing: bool,
     /// Whether the overflow of `unsent` was reported.
     is_limit_reported: bool,
-    /// The length of its next turn; `None` unless it is among the readable connections.
+    /// The number of reads in the connection's next turn, or `None` if it is not in the `readable` queue.
     next_turn: Option<usize>,
     /// See [`ClientConnections::pause`].
     is_paused: bool,
 }
 
 impl Connection {
-    /// The end of a paused connection must be noticed too: it may cancel orders.
+    /// Whether the connection should be read. A paused connection is still read once the peer has closed it,
+    /// because the disconnect may have to cancel orders.
     fn is_read(&self) -> bool {
         !self.is_closing && (!self.is_paused || self.is_peer_closed)
     }
 }
 
-/// A change of the bytes that wait for a client.
+/// A change in the state of a connection's send buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SendChange {
     /// The socket accepts no more bytes until the client reads.
     Blocked,
-    /// Everything that waited is written.
+    /// The send buffer has drained.
     Unblocked,
-    /// More waits than [`ConnectionLimits::unsent_bytes`].
+    /// The send buffer has grown beyond [`ConnectionLimits::unsent_bytes`].
     LimitExceeded,
 }
 
 /// Limits for the clients' connections.
 #[derive(Clone, Copy, Debug)]
 pub struct ConnectionLimits {
-    /// Connections at the same time.
+    /// The maximum number of concurrent connections.
     pub connections: usize,
-    /// Connections from one address.
+    /// The maximum number of connections from one address.
     pub per_address: usize,
-    /// Bytes that may wait for a client that reads slowly.
+    /// The maximum bytes of output to buffer for a slow reader.
     pub unsent_bytes: usize,
 }
 
@@ -118,7 +127,8 @@ pub struct ClientConnections {
     send_changes: Vec<(ConnectionId, SendChange)>,
     /// Connections that were lost during a write. They are reported with the next poll.
     lost: Vec<ConnectionId>,
-    /// Connections that are closed once everything is written, with the time of their closing.
+    /// Connections that are flushing their output before closing, each with the time at which the close was
+    /// requested.
     closing: VecDeque<(Nanos, ConnectionId)>,
     /// The time of the last poll.
     now: Nanos,
@@ -126,7 +136,7 @@ pub struct ClientConnections {
 }
 
 impl ClientConnections {
-    /// Begins without a listener.
+    /// Creates an empty connection set with no listeners.
     pub fn open(limits: ConnectionLimits) -> anyhow::Result<Self> {
         Ok(Self {
             poll: Poll::new().context("cannot set up waiting for clients")?,
@@ -183,18 +193,18 @@ impl ClientConnections {
         self.poll.as_raw_fd()
     }
 
-    /// Whether clients have been sending more than ordinary cycles read, and for longer than a burst.
+    /// Whether client input has exceeded the normal read budget for a sustained period, not just a burst.
     pub fn is_flooded(&self) -> bool {
         self.budget.is_flooded()
     }
 
-    /// The open connections.
+    /// The number of open connections.
     pub fn count(&self) -> usize {
         self.connections.len()
     }
 
-    /// Accepts, reads and writes as far as that is possible without waiting, and reports what clients did.
-    /// Returns 0 when nothing is left to do.
+    /// Runs one cycle of nonblocking accepts, reads and writes, and calls `handle` for each client event.
+    /// Returns the amount of work done, which is 0 when idle.
     pub fn poll(
         &mut self,
         now: Nanos,
@@ -244,7 +254,7 @@ impl ClientConnections {
         Ok(work)
     }
 
-    /// Collects the sockets that have something to do. Returns how many.
+    /// Handles pending readiness events without blocking. Returns how many there were.
     fn poll_sockets(&mut self) -> anyhow::Result<usize> {
         let descriptor = self.descriptor();
         if !readiness::may_be_readable(descriptor) {
@@ -316,8 +326,8 @@ impl ClientConnections {
                 }
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
                 Err(error) => {
-                    // The process is most likely out of descriptors. Clients that are connected go on. No
-                    // event announces that there is room again, so each cycle tries.
+                    // The process has most likely run out of file descriptors. Keep serving existing clients,
+                    // and retry every cycle, because no event signals that descriptors are available again.
                     if !std::mem::replace(&mut self.is_accept_failing, true) {
                         tracing::error!(%error, "cannot accept clients; trying again until it works");
                     }
@@ -328,7 +338,7 @@ impl ClientConnections {
         accepted
     }
 
-    /// Watches a socket under the next number.
+    /// Registers a socket for polling under the next connection id.
     fn register(&mut self, stream: &mut mio::net::TcpStream) -> io::Result<ConnectionId> {
         let connection = ConnectionId(self.next);
         self.next += 1;
@@ -343,7 +353,8 @@ impl ClientConnections {
         Ok(())
     }
 
-    /// A connection whose header is complete begins again under a new number, since the numbers of clients must rise.
+    /// Reads a connection's PROXY header. Once it is complete, re-registers the connection under a new id,
+    /// because the frontend must see connection ids in increasing order.
     fn read_header(
         &mut self,
         connection: ConnectionId,
@@ -436,10 +447,10 @@ impl ClientConnections {
                 Ok(count) => {
                     self.budget.spent += count;
                     handle(self, connection, ClientEvent::Received(&buffer[..count]));
-                    // The bytes may have held a password.
+                    // Wipe the buffer, which may have contained a password.
                     buffer[..count].fill(0);
                     if count < self.budget.read_len() && !has_more {
-                        // The socket is empty: its next event comes with the next bytes.
+                        // A short read has drained the socket, so new data will raise a new event.
                         is_readable = false;
                         break;
                     }
@@ -466,7 +477,7 @@ impl ClientConnections {
         }
     }
 
-    /// Leaves a client's bytes in its socket, so that TCP slows it down.
+    /// Stops reading from a connection, so that TCP flow control slows the client down.
     pub fn pause(&mut self, connection: ConnectionId) {
         if let Some(entry) = self.connections.get_mut(&connection)
             && !std::mem::replace(&mut entry.is_paused, true)
@@ -475,13 +486,14 @@ impl ClientConnections {
         }
     }
 
-    /// Reads those of the paused connections again that `may_read` accepts. Returns how many.
+    /// Resumes each paused connection for which `may_read` returns true. Returns how many were resumed.
     pub fn resume(&mut self, mut may_read: impl FnMut(ConnectionId) -> bool) -> usize {
         let mut resumed = 0;
         for connection in self.paused.extract_if(.., |connection| may_read(*connection)) {
             let Some(entry) = self.connections.get_mut(&connection) else { continue };
             entry.is_paused = false;
-            // No event announces the bytes that came meanwhile.
+            // Queue a read, because edge-triggered polling will not report again the data that arrived during
+            // the pause.
             if entry.next_turn.replace(READS_PER_TURN).is_none() {
                 self.readable.push_back(connection);
             }
@@ -490,7 +502,7 @@ impl ClientConnections {
         resumed
     }
 
-    /// Sends bytes to a client, at once or as soon as it reads.
+    /// Writes bytes to a client, buffering whatever the socket does not accept immediately.
     pub fn transmit(&mut self, connection: ConnectionId, bytes: &[u8]) {
         let Some(entry) = self.connections.get_mut(&connection) else { return };
         let mut rest = bytes;
@@ -516,7 +528,7 @@ impl ClientConnections {
         }
     }
 
-    /// Writes what waits for the client.
+    /// Writes as much buffered output as the socket accepts.
     fn flush(&mut self, connection: ConnectionId) {
         let Some(entry) = self.connections.get_mut(&connection) else { return };
         let was_blocked = !entry.unsent.is_empty();
@@ -532,7 +544,7 @@ impl ClientConnections {
             }
         }
         if was_blocked {
-            // Gives the memory of a burst back.
+            // Free the memory that the send buffer grew to during the burst.
             entry.unsent = VecDeque::new();
             self.send_changes.push((connection, SendChange::Unblocked));
         }
@@ -679,7 +691,8 @@ mod tests {
 
     #[test]
     fn a_load_balancer_names_its_clients_in_either_version_of_the_proxy_protocol() {
-        // As HAProxy's specification lays them out in its sections 2.1 and 2.2. The last one is the command LOCAL.
+        // These headers follow sections 2.1 and 2.2 of HAProxy's specification. The last one is the LOCAL
+        // command.
         let signature = b"\r\n\r\n\0\r\nQUIT\n";
         let binary =
             [&signature[..], &[0x21, 0x11, 0, 12, 203, 0, 113, 9, 10, 0, 0, 1, 0xDC, 4, 1, 0xBB]].concat();

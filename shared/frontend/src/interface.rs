@@ -1,4 +1,7 @@
-//! What a gateway asks of its application.
+//! The interface between a gateway and its application.
+//!
+//! The gateway passes in client events and committed cluster events. The application responds with
+//! [`SessionOutput`] values instead of doing I/O, so the same code runs in production and in the simulator.
 
 use crate::{CommandSender, ShedOrders};
 use archive::{FetchedReports, ReportRange, SnapshotMetadata};
@@ -7,98 +10,107 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use wire::{Event, FrameError, Incarnation, Nanos, NodeId, Outbound, Rules};
 
-/// The sessions of a gateway's clients. It does no I/O, so the simulator runs it too.
+/// An application's client sessions, as driven by a gateway. Implementations do no I/O, so that the simulator
+/// can run them too.
 pub trait Frontend: Send + 'static {
     /// The kinds of commands whose latency the metrics show.
     const TIMED_KINDS: RangeInclusive<u8>;
 
-    /// It sends all commands through this. The gateway tells it of incarnations, commits and overload.
+    /// The sender through which the frontend submits all commands. The gateway keeps it informed of the
+    /// incarnation, commits and overload.
     fn commands(&self) -> &CommandSender;
 
-    /// See [`Frontend::commands`].
+    /// Mutable access to the sender returned by [`Frontend::commands`].
     fn commands_mut(&mut self) -> &mut CommandSender;
 
-    /// Takes an event of a client's connection.
+    /// Handles an event on a client connection.
     fn handle_client(&mut self, now: Nanos, connection: ConnectionId, event: ClientEvent<'_>, out: Out<'_>);
 
-    /// Whether it can take more of a client's bytes. If not, it is asked again in each cycle.
+    /// Whether the frontend can accept more input from this connection. If not, the gateway pauses reading
+    /// and asks again in each duty cycle.
     fn may_read(&mut self, _now: Nanos, _connection: ConnectionId) -> bool {
         true
     }
 
-    /// Takes the next event whose cause is committed. Answers are sent by [`Frontend::do_work`].
+    /// Handles the next event whose originating command has committed. Responses are sent later, by
+    /// [`Frontend::do_work`].
     fn handle_event(&mut self, now: Nanos, event: &Event<'_>) -> Result<(), FrameError>;
 
-    /// Takes the answer to a [`SessionOutput::Fetch`].
+    /// Handles the events requested by a [`SessionOutput::Fetch`].
     fn handle_fetched(&mut self, now: Nanos, fetched: &FetchedReports) -> Result<(), FrameError>;
 
-    /// Takes a message of the control group.
+    /// Handles a cluster control message, such as a heartbeat.
     fn handle_control(&mut self, _now: Nanos, _from: NodeId, _message: &Message) {}
 
-    /// Called in each cycle, before its events.
+    /// Sets whether the gateway is halted or draining. Called in each duty cycle, before events are
+    /// delivered.
     fn set_restrictions(&mut self, now: Nanos, restrictions: Restrictions, out: Out<'_>);
 
-    /// Ends a cycle, and returns how much was done. Engines have executed its commands up to the number `answered`.
+    /// Does the pending work at the end of a duty cycle, and returns the number of work items. `answered` is
+    /// the number of this gateway's last command that an engine has executed.
     fn do_work(&mut self, now: Nanos, answered: u64, out: Out<'_>) -> usize;
 
-    /// Whether a cycle can be left out if nothing has come from the cluster.
+    /// Whether the gateway may skip a duty cycle if nothing has arrived from the cluster.
     fn is_idle(&self, now: Nanos) -> bool;
 
-    /// When it has work though nothing comes.
+    /// When the frontend's next timer expires, if one is set.
     fn next_deadline(&self) -> Option<Nanos>;
 
-    /// Its state, for the gateway.
+    /// Returns a summary of the frontend's state.
     fn status(&self) -> FrontendStatus<'_>;
 
-    /// Whether [`Frontend::restore`] can read a snapshot. The error is a reason for people.
+    /// Checks that [`Frontend::restore`] can read the snapshot. The error is a human-readable reason.
     fn check_snapshot(snapshot: &SnapshotMetadata) -> Result<(), String>;
 
-    /// Begins with a snapshot instead of the events before it.
+    /// Initializes the frontend from a snapshot, instead of replaying the events before it.
     fn restore(&mut self, snapshot: &SnapshotMetadata) -> anyhow::Result<()>;
 
-    /// The gateway was away for longer than every log reaches. Ends all sessions, and forgets the log and its incarnation.
+    /// Called when the gateway has fallen further behind than any log retains. Ends all sessions, and
+    /// discards the incarnation and all state derived from the log.
     fn restart(&mut self, now: Nanos, out: Out<'_>);
 
-    /// Accepts no more requests. [`Frontend::handle_shutdown`] follows once the others are answered.
+    /// Stops accepting requests. The gateway calls [`Frontend::handle_shutdown`] once the outstanding ones
+    /// are answered.
     fn begin_shutdown(&mut self, now: Nanos);
 
     /// Ends all sessions.
     fn handle_shutdown(&mut self, now: Nanos, out: Out<'_>);
 
-    /// The gateway's thread has started, and waits with this.
+    /// Called when the gateway's thread starts. The argument is the thread's idle strategy, through which
+    /// helper threads can wake it.
     fn on_start(&mut self, _idle: &node::Idle) {}
 
-    /// The clients' connections are closed, and the gateway ends.
+    /// Called when the gateway exits, after all client connections are closed.
     fn close(&mut self) {}
 }
 
-/// Why a gateway accepts less than it could.
+/// Conditions other than overload that restrict what a gateway accepts.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Restrictions {
-    /// Engines differ, and it is not decided which one is right.
+    /// The engines have diverged, and the faulty one has not been identified yet.
     pub is_halted: bool,
-    /// An operator wants its clients at other gateways.
+    /// An operator is draining this gateway, so its clients should move to other gateways.
     pub is_drained: bool,
 }
 
 /// The state of a frontend.
 #[derive(Clone, Copy, Debug)]
 pub struct FrontendStatus<'a> {
-    /// The log has opened this incarnation, so clients can be served.
+    /// Whether the log has confirmed this gateway's incarnation, so that clients can be served.
     pub is_open: bool,
-    /// The clients that it serves.
+    /// The number of active client sessions.
     pub sessions: usize,
-    /// Their requests without an answer.
+    /// The number of client requests that await a response.
     pub unanswered: usize,
-    /// The last event that it has taken.
+    /// The number of the last event handled.
     pub last_event: Outbound,
     /// See [`StreamState::cluster_rules`].
     pub cluster_rules: Rules,
-    /// The requests that it has rejected by itself.
+    /// Counts of the requests that the frontend rejected because of overload or a halt.
     pub shed: &'a ShedOrders,
 }
 
-/// The number of a client's TCP connection. It is never used again.
+/// Identifies a client's TCP connection. A process never reuses an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ConnectionId(pub u64);
 
@@ -115,36 +127,36 @@ pub enum ClientEvent<'a> {
     Received(&'a [u8]),
     /// The connection accepts no more bytes until the client reads (true), or accepts them again (false).
     SendBlocked(bool),
-    /// More bytes wait for the client than allowed.
+    /// The output buffered for this client has exceeded its limit.
     SendBufferExceeded,
     /// The connection is lost.
     Disconnected,
 }
 
-/// What the sessions want done.
+/// An action that the frontend asks the gateway to perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionOutput<'a> {
-    /// Send this command to the sequencer. It has the next number of this gateway instance.
+    /// Send this command to the sequencer. It already carries this gateway instance's next command number.
     Command(&'a [u8]),
     /// Send these bytes to a client.
     Transmit(ConnectionId, &'a [u8]),
-    /// Send what still waits, then close the connection. No more events of it are reported.
+    /// Flush the buffered output, then close the connection. No further events are reported for it.
     Close(ConnectionId),
-    /// Fetch these events from the log, which stand at this event at the latest, and hand them to
-    /// [`ClientSessions::handle_fetched`].
+    /// Fetch this range of a session's events from the log, and pass them to [`Frontend::handle_fetched`].
+    /// The second field is an upper bound on their event numbers.
     Fetch(ReportRange, Outbound),
 }
 
 /// Identifies a command of a gateway in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct CommandId {
-    /// The incarnation that sent it.
+    /// The gateway incarnation that sent the command.
     pub incarnation: Incarnation,
-    /// Its number in that incarnation.
+    /// The command's number within that incarnation.
     pub number: u64,
 }
 
-/// Takes the outputs of a call.
+/// The callback through which a frontend emits its outputs.
 pub type Out<'o> = &'o mut dyn FnMut(SessionOutput<'_>);
 
 impl CommandId {

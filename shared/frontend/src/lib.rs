@@ -1,11 +1,14 @@
-//! The clients' side of a gateway. An application implements [`Frontend`], which turns what its clients send into commands, and
-//! committed events into answers. The gateway does the rest: leaders, commits, repairs and backpressure.
+//! The application-independent, client-facing half of a gateway.
 //!
-//! | file | job |
+//! An application implements [`Frontend`], which turns client input into commands and committed events into
+//! responses. The gateway handles leader changes, commit tracking, retransmission and backpressure, so that
+//! the application need not.
+//!
+//! | module | responsibility |
 //! |---|---|
-//! | `interface` | the trait, and what passes through it |
-//! | `admission`, `read_budget`, `shedding` | commands get their numbers; what is read and rejected under overload |
-//! | `connections`, `channel`, `proxied`, `refusals` | the clients' sockets, with TLS and the PROXY protocol |
+//! | `interface` | the trait, with its inputs and outputs |
+//! | `admission`, `read_budget`, `shedding` | command numbering, flow control and load shedding |
+//! | `connections`, `channel`, `proxied`, `refusals` | client sockets, with TLS and the PROXY protocol |
 
 #![forbid(unsafe_code)]
 

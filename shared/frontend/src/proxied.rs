@@ -1,4 +1,4 @@
-//! Connections of load balancers, until their header of the PROXY protocol has named the client.
+//! Holds connections from load balancers until their PROXY protocol header has supplied the client's address.
 
 use crate::{ConnectionId, ConnectionRefusal, RefusalLog};
 use mio::net::TcpStream;
@@ -8,9 +8,9 @@ use std::io::{ErrorKind, Read};
 use std::net::IpAddr;
 use wire::Nanos;
 
-/// A load balancer sends the header as soon as it has connected.
+/// How long to wait for the PROXY header, which a load balancer sends immediately after connecting.
 const HEADER_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// Room for the fields that version 2 may add.
+/// The maximum header size, allowing for the optional fields of PROXY protocol version 2.
 const MAX_HEADER_BYTES: usize = 4 << 10;
 const MAX_WAITING: usize = 1_024;
 
@@ -21,7 +21,7 @@ pub(super) struct Accepted {
     pub(super) address: IpAddr,
 }
 
-/// The connections whose header has not arrived, with the times of their beginnings.
+/// The connections whose PROXY header is incomplete, each with the time at which it was accepted.
 #[derive(Default)]
 pub(super) struct AwaitingHeader(BTreeMap<ConnectionId, (Accepted, Nanos)>);
 
@@ -44,7 +44,8 @@ impl AwaitingHeader {
         }
     }
 
-    /// Returns the connection with its client's address once the header is complete. What follows the header stays unread.
+    /// Returns the connection with its client's address once the header is complete. What follows the header
+    /// stays unread.
     pub(super) fn read(
         &mut self,
         now: Nanos,
@@ -64,13 +65,13 @@ impl AwaitingHeader {
         }
         let (mut accepted, _) = self.0.remove(&connection)?;
         let Ok((header, len)) = parsed else {
-            // Health checks connect and leave.
+            // Do not log connections that close without sending anything, as health checks do.
             if count > 0 {
                 log.log_refusal(now, ConnectionRefusal::NoProxyHeader, accepted.address, &[]);
             }
             return None;
         };
-        // A header without an address is that of the load balancer's own connection.
+        // A header without an address denotes the load balancer's own connection, so keep the peer address.
         accepted.address = header.proxied_address().map_or(accepted.address, |proxied| proxied.source.ip());
         accepted.stream.read_exact(&mut bytes[..len]).ok().map(|()| accepted)
     }

@@ -1,16 +1,20 @@
-//! How much of its clients' bytes a gateway reads in a cycle. Time is an input.
+//! Limits how many client bytes a gateway reads per duty cycle.
 //!
-//! Ordinarily it reads little, so cycles are short and a burst waits in its socket. An overload that lasts would wait there ever longer,
-//! and its orders would be executed seconds late. So then it reads much more than the cluster takes, and rejects the rest.
+//! Normally the budget is small, which keeps cycles short and lets socket buffers absorb bursts. Under
+//! sustained overload that backlog would keep growing, and orders would execute seconds late. The gateway
+//! then switches to *flood* mode: it reads far more than the cluster can accept, and rejects the excess
+//! promptly. The caller supplies the time.
 
 use wire::Nanos;
 
-/// Bytes of one read, ordinarily and in a flood.
+/// The size of one socket read in normal mode and, below, in flood mode.
 pub(crate) const READ_BYTES: usize = 8 << 10;
 pub(crate) const FLOOD_READ_BYTES: usize = 64 << 10;
-/// No further turn begins in a cycle that has read so many times that. Otherwise rejections could leave no time to execute anything.
+/// A cycle's budget, in full-size reads. Once it is spent, no further connection gets a turn. Otherwise
+/// rejecting orders could leave no time to execute any.
 pub(crate) const READS_PER_CYCLE: usize = 8;
-/// A flood begins when every cycle has used up the ordinary budget for this time, and ends when none has for as long.
+/// Flood mode starts when every cycle has exhausted the normal budget for this long, and ends when none has
+/// for this long.
 const FLOOD_TIME: Nanos = Nanos::from_millis(250);
 
 #[derive(Debug, Default)]
@@ -18,7 +22,7 @@ pub(crate) struct ReadBudget {
     /// Bytes that this cycle has read.
     pub(crate) spent: usize,
     is_flooded: bool,
-    /// The beginning of the last cycle that fitted that.
+    /// When a cycle's load last agreed with `is_flooded`.
     confirmed_at: Nanos,
 }
 
@@ -47,7 +51,7 @@ impl ReadBudget {
 mod tests {
     use super::*;
 
-    /// The bytes that wait after each millisecond, if so many arrive in it.
+    /// Simulates one cycle per millisecond with the given bytes arriving, and returns the backlog after each.
     fn backlog(arrivals: impl Iterator<Item = usize>, budget: &mut ReadBudget) -> Vec<usize> {
         let mut waiting = 0;
         let cycle = |(millis, arrived)| {

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use wire::Nanos;
 use wire::text::Printable;
 
-/// Time between two lines of the same reason.
+/// The minimum interval between two log lines for the same reason.
 const LOG_INTERVAL: Nanos = Nanos::SECOND;
 
 /// Why a connection was closed before it had a session. The text is for the operator; only an authenticated
@@ -18,7 +18,7 @@ pub enum ConnectionRefusal {
     NotLogon,
     /// The first message is longer than a Logon may be.
     LogonTooLong,
-    /// A load balancer has not named its client.
+    /// A connection from a load balancer did not start with a PROXY protocol header.
     NoProxyHeader,
     /// TLS failed.
     TlsFailed,
@@ -44,7 +44,7 @@ pub enum ConnectionRefusal {
     TooManyFromAddress,
     /// No session has the CompID.
     UnknownCompId,
-    /// The session has a connection, and its client answers.
+    /// The session already has a live connection.
     AlreadyConnected,
 }
 

@@ -1,12 +1,13 @@
-//! New orders that the gateway refuses by itself: while engines differ, and while the exchange is overloaded.
+//! Counts and reports load shedding: the new orders that the gateway rejects while the exchange is overloaded
+//! or the engines have diverged.
 
 use cluster::status::Overload;
 use node::Metrics;
 use node::metrics::{ByLabel, Counter};
 use wire::Nanos;
 
-/// Every reason for refusing new orders, with the value of its metric label. `None`: engines differ, and
-/// trading is halted.
+/// Each reason for shedding orders, with its metric label. `None` means that trading is halted because the
+/// engines have diverged.
 const REASONS: [(Option<Overload>, &str); 6] = [
     (None, "halted"),
     (Some(Overload::Leaderless), "no_leader"),
@@ -21,7 +22,7 @@ const REASONS: [(Option<Overload>, &str); 6] = [
 pub struct ShedOrders([u64; REASONS.len()]);
 
 impl ShedOrders {
-    /// Counts one refused order. `None`: trading is halted.
+    /// Counts one rejected order. A `reason` of `None` means that trading is halted.
     pub fn add(&mut self, reason: Option<Overload>) {
         let at = REASONS.iter().position(|(known, _)| *known == reason);
         self.0[at.expect("every reason stands in the table, as the test shows")] += 1;
@@ -31,19 +32,19 @@ impl ShedOrders {
         REASONS[(0..REASONS.len()).max_by_key(|at| self.0[*at] - before.0[*at])?].0
     }
 
-    /// Refused orders of all reasons.
+    /// The total number of rejected orders, for all reasons.
     #[must_use]
     pub fn total(&self) -> u64 {
         self.0.iter().sum()
     }
 }
 
-/// Publishes refused new orders: as metrics at once, and in the log at most once a second.
+/// Reports rejected new orders: immediately in the metrics, and at most once per second as a warning.
 #[derive(Clone, Debug, Default)]
 pub struct ShedReporter {
     counters: [Counter; REASONS.len()],
     counted: ShedOrders,
-    /// Refused orders that the log has mentioned.
+    /// The counts as of the last warning.
     logged: ShedOrders,
     logged_at: Nanos,
 }
@@ -66,7 +67,8 @@ impl ShedReporter {
         Self { counters, ..Self::default() }
     }
 
-    /// Publishes the orders refused since the start.
+    /// Updates the metrics, and logs a warning if one is due. `shed` holds the totals since the process
+    /// started.
     pub fn publish(&mut self, now: Nanos, shed: &ShedOrders) {
         if *shed != self.logged && now.since(self.logged_at) >= LOG_INTERVAL {
             let why = shed

@@ -90,7 +90,7 @@ impl TlsGateway {
         }
     }
 
-    /// Does a cycle, and echoes every byte.
+    /// Runs one poll cycle, echoing all received bytes.
     fn work(&mut self) {
         let Self { connections, events, connection, .. } = self;
         connections
@@ -180,8 +180,8 @@ fn exchange_bytes(gateway: &mut TlsGateway, client: &mut Client) {
     gateway.work();
 }
 
-/// What the gateway's connections reported of a client that sends bytes, and how its connection ended, if it
-/// did.
+/// Connects a client and sends some bytes. Returns the events seen by the gateway, and how the connection
+/// ended, if it did.
 fn connect(
     client_required: bool,
     certified_key: impl FnOnce(&TlsGateway) -> Option<CertifiedKey>,

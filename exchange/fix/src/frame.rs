@@ -11,10 +11,10 @@ const LENGTH_DIGITS: usize = 9;
 /// `10=nnn` and its SOH.
 pub(crate) const TRAILER_LEN: usize = 7;
 
-/// What the bytes begin with.
+/// The result of scanning the start of a buffer for a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Scan {
-    /// The beginning of a message, perhaps: more bytes are needed, and none may be dropped.
+    /// The bytes may be the start of a message. Keep them and wait for more.
     Incomplete,
     /// A complete message with the right length and checksum, in the first `len` bytes.
     Message {
@@ -25,13 +25,13 @@ pub enum Scan {
     Garbled {
         /// Bytes up to the next possible start.
         skip: usize,
-        /// Why it is no message.
+        /// Why the bytes are not a valid message.
         reason: Garbled,
     },
 }
 
-/// Why bytes are not a message. FIX 4.4 volume 2: a garbled message is ignored, and its number is found
-/// missing later.
+/// Why bytes are not a valid message. Per FIX 4.4 volume 2, a garbled message is ignored and later detected
+/// as a sequence gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum Garbled {
     /// The bytes do not begin with `8=FIX`.
@@ -54,12 +54,12 @@ pub enum Garbled {
     CheckSum,
 }
 
-/// Checks what `bytes` begin with. A message has at most `max_len` bytes.
+/// Looks for a message of at most `max_len` bytes at the start of `bytes`.
 ///
-/// Repeated calls on the remaining bytes take linear time, and find the same messages however the stream was
-/// split. Behind a garbled message with a plausible BodyLength(9), the search continues where that length
-/// ends: bytes before are part of the garbled message (acceptance definition 2m), and later messages are
-/// found.
+/// Repeated calls on the remaining bytes take linear time in total, and find the same messages however the
+/// stream was split. If a garbled message has a plausible BodyLength(9), scanning resumes after that length.
+/// The bytes before count as part of the garbled message (FIX acceptance test 2m), and later messages are
+/// still found.
 pub fn scan(bytes: &[u8], max_len: usize) -> Scan {
     let head = &bytes[..bytes.len().min(START.len())];
     if !START.starts_with(head) {

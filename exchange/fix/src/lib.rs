@@ -1,15 +1,16 @@
-//! The FIX protocol: codec and session, without I/O and without a clock.
+//! The FIX codec and session layer. It does no I/O and reads no clock. The caller, called the *driver*,
+//! supplies bytes and time, so the same code runs on sockets and in simulation.
 //!
 //! | module | content |
 //! |---|---|
-//! | [`frame`] | where a message begins and ends in a byte stream |
-//! | [`message`] | a parsed view over one message |
-//! | [`plain_order`] | the usual orders, cancels and replaces, read in one pass |
+//! | [`frame`] | finds message boundaries in a byte stream |
+//! | [`message`] | a parsed view of one message |
+//! | [`plain_order`] | the single-pass fast path for ordinary orders, cancels and replaces |
 //! | [`version`] | the supported versions of FIX |
-//! | [`dictionary`] | which fields a message of a version may and must have |
-//! | [`writer`] | a message as bytes |
+//! | [`dictionary`] | the allowed and required fields of each message |
+//! | [`writer`] | message encoding |
 //! | [`decimal`], [`amount`], [`timestamp`] | values as text |
-//! | [`error`] | what is wrong with a field, as a session reject reports it |
+//! | [`error`] | field errors, as reported in a session-level Reject |
 //! | [`outbox`] | sent messages, kept for resends |
 //! | [`secret`] | a password, which is never logged |
 //! | [`session`] | logon and logout, heartbeats, sequence numbers, gaps and resends |
@@ -17,8 +18,9 @@
 //!
 //! Invariants:
 //!
-//! - This crate knows nothing of the exchange.
-//! - Session and codec know no version by name: the differences are in a [`dictionary::Dictionary`].
+//! - This crate contains none of the exchange's state or business logic.
+//! - The session and the codec never branch on a specific FIX version. The differences are in a
+//!   [`dictionary::Dictionary`].
 //! - A sequence number counts as received when its message is given to the driver.
 //! - Every reject says in Text(58) what was wrong.
 #![forbid(unsafe_code)]

@@ -1,4 +1,5 @@
-//! Sent application messages and Rejects, kept for resends. All other numbers are gap-filled when the peer requests them.
+//! The resend store, which keeps sent application messages and Rejects. Any sequence number that it lacks is
+//! gap-filled when the peer requests it.
 
 use crate::Fields;
 use std::collections::VecDeque;
@@ -35,7 +36,7 @@ pub trait Outbox: Default {
     fn clear(&mut self);
 }
 
-/// A MsgType(35). No version has a longer one.
+/// An inline MsgType(35), sized for the longest type in any FIX version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct MsgType {
     text: [u8; MsgType::MAX],

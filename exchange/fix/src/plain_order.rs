@@ -1,13 +1,15 @@
-//! Reads new orders, cancels and replaces that have only the usual fields, in one pass and without a table of fields.
+//! The fast path for new orders, cancels and replaces that contain only the common fields. It parses and
+//! validates them in one pass, without building a field table.
 //!
-//! It only says yes: every other message, and every one with an error, is left to [`crate::FieldTable`] and the dictionary.
+//! It never rejects a message. Anything unusual or invalid falls back to [`crate::FieldTable`] and the
+//! dictionary.
 
 use crate::dictionary::Dictionary;
 use crate::frame::TRAILER_LEN;
 use crate::{SOH, tags, timestamp, word};
 use wire::Nanos;
 
-/// A set of tags below 64.
+/// Builds a bitmask from tags below 64.
 const fn set_of(tags: &[u32]) -> u64 {
     match tags {
         [] => 0,
@@ -31,8 +33,9 @@ const BODY: u64 = set_of(&[
     tags::TRANSACT_TIME,
 ]);
 
-/// A NewOrderSingle (D), OrderCancelRequest (F) or OrderCancelReplaceRequest (G) that agrees with its dictionary. It has no fields but
-/// these, HandlInst(21) and TransactTime(60). A field that it lacks is empty.
+/// A NewOrderSingle (D), OrderCancelRequest (F) or OrderCancelReplaceRequest (G) that has passed dictionary
+/// validation. The message contains only the fields below, plus possibly HandlInst(21) and TransactTime(60).
+/// Absent fields are empty slices.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PlainOrder<'a> {
@@ -67,7 +70,8 @@ pub struct PlainOrder<'a> {
 }
 
 impl<'a> PlainOrder<'a> {
-    /// Reads a message that [`crate::scan`] has found; `None` if it is no such message with this BeginString(8).
+    /// Parses a message framed by [`crate::scan`]. Returns `None` unless it qualifies for the fast path and
+    /// has the given BeginString(8).
     #[inline]
     pub fn read(bytes: &'a [u8], begin_string: &str, dictionary: &Dictionary) -> Option<Self> {
         let rest = bytes.strip_prefix(b"8=")?.strip_prefix(begin_string.as_bytes())?.strip_prefix(&[SOH])?;
@@ -94,7 +98,7 @@ impl<'a> PlainOrder<'a> {
             if allowed & bit == 0 || value.is_empty() {
                 return None;
             }
-            // No field stands twice, and none of the header behind one of the body.
+            // Disallow a repeat of this tag and, once the body has started, any further header field.
             allowed &= if bit & HEADER == 0 { !(bit | HEADER) } else { !bit };
             (seen, at) = (seen | bit, end + 1);
             match tag {

@@ -78,11 +78,11 @@ pub const fn reject_text(reason: RejectReason) -> &'static str {
     }
 }
 
-/// The reason of a rejection by the engine, from the Text (58) of its report; `None` for any other text.
+/// Recovers the engine's rejection reason from a report's Text (58). Returns `None` for any other text.
 #[must_use]
 pub fn reject_reason(text: &str) -> Option<RejectReason> {
     let all = (0..=u8::MAX).filter_map(|code| RejectReason::try_read_from_bytes(&[code]).ok());
-    // A report may go on with the order that a duplicate names.
+    // Allow a suffix, because the text for a duplicate id also names the existing order.
     all.into_iter().find(|reason| {
         text.strip_prefix(reject_text(*reason)).is_some_and(|rest| rest.is_empty() || rest.starts_with(": "))
     })

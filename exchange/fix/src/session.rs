@@ -79,13 +79,13 @@ use resend::Gap;
 use std::fmt;
 use wire::Nanos;
 
-/// Once this many bytes are to be transmitted, they are transmitted before more input is handled: a peer
-/// cannot make the answers to its requests pile up.
+/// Once this much output is pending, it is transmitted before more input is handled, so that a peer cannot
+/// make responses pile up.
 const TRANSMIT_BATCH_BYTES: usize = 16 << 10;
-/// The size that each buffer of an idle session keeps: enough for its heartbeats.
+/// The capacity to which an idle session's buffers shrink, enough for heartbeats.
 const IDLE_BUFFER_BYTES: usize = 256;
 
-/// One FIX session, see the [module's](self) canonical loop.
+/// One FIX session. See the [module documentation](self) for how to drive it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Session<O> {
     core: Core<O>,
@@ -179,8 +179,9 @@ impl<O: Outbox> Session<O> {
         self.core.reset_numbers();
     }
 
-    /// As [`Session::resume`], for a session that another process had before. Its messages are not in the
-    /// outbox: if the peer requests them, [`Output::RecallRequested`] asks the driver for them.
+    /// Like [`Session::resume`], for a session that another process has served. That process's messages are
+    /// not in the outbox, so if the peer requests them, [`Output::RecallRequested`] asks the driver to supply
+    /// them.
     ///
     /// # Panics
     /// As [`Session::resume`].
@@ -191,9 +192,11 @@ impl<O: Outbox> Session<O> {
         self.core.first_own_seq = next_out;
     }
 
-    /// Sends a ResendRequest for the last `count` messages that the other process received before the session
-    /// was taken over. They arrive as application messages with PossDupFlag(43)=Y, before newer ones. This
-    /// works once, and only while the session is logged on. Not every peer expects a request for what is not missing.
+    /// Sends a ResendRequest for the last `count` messages that the previous owner received before the
+    /// takeover. They arrive as application messages with PossDupFlag(43)=Y, before newer ones.
+    ///
+    /// This works once per takeover, and only while logged on. Some peers do not expect a ResendRequest when
+    /// there is no gap.
     pub fn request_resend(&mut self, now: Nanos, count: u64) {
         self.set_now(now);
         self.core.request_resend(count);
@@ -224,9 +227,9 @@ impl<O: Outbox> Session<O> {
         usize::try_from(self.core.next_out.saturating_sub(next)).unwrap_or(usize::MAX)
     }
 
-    /// Acceptor: sets whether a Logout explains why a Logon is not of this session (another CompID, version
-    /// or time). Allow it for peers that have proved their identity. By default they are disconnected without
-    /// an answer.
+    /// For an acceptor: sets whether a Logon with the wrong CompID, version or SendingTime gets a Logout that
+    /// explains the problem. Enable this for authenticated peers. By default, the peer is disconnected
+    /// silently.
     pub fn set_explains_refusals(&mut self, explains: bool) {
         self.core.explains_refusals = explains;
     }
@@ -241,7 +244,7 @@ impl<O: Outbox> Session<O> {
         self.core.now = self.core.now.max(now);
     }
 
-    /// A connection is up. An initiator sends its Logon, with a reset if `reset_on_logon` is configured.
+    /// Starts a new connection. An initiator sends its Logon, with a reset if `reset_on_logon` is configured.
     pub fn connected(&mut self, now: Nanos) {
         let reset = self.core.config.reset_on_logon;
         self.connect(now, reset);
@@ -259,8 +262,8 @@ impl<O: Outbox> Session<O> {
         self.core.on_connected(reset);
     }
 
-    /// The connection is lost. The sequence numbers stay. Messages behind a gap are dropped and will be
-    /// requested again.
+    /// Handles the loss of the connection. The sequence numbers are kept. Queued out-of-order messages are
+    /// dropped and will be requested again.
     pub fn disconnected(&mut self, now: Nanos) {
         self.set_now(now);
         self.reset_connection();
@@ -283,7 +286,7 @@ impl<O: Outbox> Session<O> {
         }
     }
 
-    /// Bytes have arrived. They are handled by the next poll.
+    /// Buffers received bytes, to be processed by the next poll.
     pub fn handle_bytes(&mut self, now: Nanos, bytes: &[u8]) {
         self.set_now(now);
         if matches!(self.core.state, State::Disconnected | State::Closing(_)) {
@@ -295,21 +298,20 @@ impl<O: Outbox> Session<O> {
         self.receive_buffer.push(bytes);
     }
 
-    /// Does what is due at this time, such as a heartbeat. It may be called too early.
+    /// Handles expired timers, such as the heartbeat. Calling it early is harmless.
     pub fn handle_timeout(&mut self, now: Nanos) {
         self.set_now(now);
         if self.core.on_timeout() {
             self.shrink_buffers(IDLE_BUFFER_BYTES);
         }
         if self.core.test_request_sent_at.is_some() {
-            // The peer is silent, so the skipped bytes may be many short messages after a wrong
-            // BodyLength(9).
+            // The peer appears silent, but a wrong BodyLength(9) may be making us skip its messages as part
+            // of one oversized message. Stop skipping.
             self.receive_buffer.stop_skipping();
         }
     }
 
-    /// Frees the memory of busier times, so that many idle sessions cost little. Each buffer keeps
-    /// `keep_bytes`.
+    /// Shrinks each buffer to `keep_bytes`, so that idle sessions use little memory.
     fn shrink_buffers(&mut self, keep_bytes: usize) {
         self.core.out.shrink_to(keep_bytes);
         self.transmitted.0.clear();
@@ -347,8 +349,11 @@ impl<O: Outbox> Session<O> {
         self.core.on_refused(text)
     }
 
-    /// As [`Session::refuse_logon`], where another process may have served the peer since. If the Logon's number is unexpected, the
-    /// Logout has the number 1. With any other, the peer could count it in place of a message that it has missed, and never ask for that.
+    /// Like [`Session::refuse_logon`], for when another process may have served the peer and our sequence
+    /// numbers may be stale.
+    ///
+    /// If the Logon's sequence number is unexpected, the Logout is sent with number 1. Any other number might
+    /// be that of a message which the peer has missed, and the peer would then never request that message.
     pub fn refuse_roaming_logon(
         &mut self,
         now: Nanos,
@@ -360,7 +365,7 @@ impl<O: Outbox> Session<O> {
             self.core.next_out = 1;
         }
         let refused = self.refuse_logon(now, Some(text));
-        // Some peers count a Logout whatever its number.
+        // Consume a sequence number anyway, because some peers count a Logout regardless of its number.
         self.core.next_out = number + 1;
         refused
     }
@@ -374,8 +379,7 @@ impl<O: Outbox> Session<O> {
         }
     }
 
-    /// Sends a TestRequest(1) now. Nothing happens unless the session is logged on, or if one is unanswered
-    /// already.
+    /// Sends a TestRequest(1), if the session is logged on and none is outstanding.
     pub fn send_test_request(&mut self, now: Nanos) {
         self.set_now(now);
         if self.core.state == State::Active && self.core.test_request_sent_at.is_none() {
@@ -389,7 +393,7 @@ impl<O: Outbox> Session<O> {
         self.refuse_current(|core, message| core.reject_field(message, error))
     }
 
-    /// The same with an explanation behind the text of the error.
+    /// Like [`Session::reject_current`], but appends `why` to the error's text.
     pub fn reject_current_because(
         &mut self,
         now: Nanos,
@@ -558,8 +562,11 @@ impl<O: Outbox> Session<O> {
         if self.core.out.is_empty() { None } else { Some(self.transmit()) }
     }
 
-    /// A shorter way to the next output, if that is [`Output::Application`] with a [`PlainOrder`]. If `read` returns something for it, the
-    /// message counts as received, and is the current one. Else nothing is consumed, and [`Session::poll_output`] must follow.
+    /// The fast path for an [`Output::Application`] message that is a [`PlainOrder`].
+    ///
+    /// If the next message qualifies and `read` returns `Some`, the message counts as received and becomes
+    /// the current one. Otherwise nothing is consumed, and the caller must fall back to
+    /// [`Session::poll_output`].
     #[inline]
     pub fn poll_plain_order<R>(&mut self, read: impl FnOnce(&PlainOrder<'_>) -> Option<R>) -> Option<R> {
         self.receive_buffer.release();
@@ -601,7 +608,7 @@ impl<O: Outbox> Session<O> {
     }
 }
 
-/// Names of the first release.
+/// Deprecated aliases, kept for compatibility.
 impl<O: Outbox> Session<O> {
     #[doc(hidden)]
     #[deprecated(note = "renamed to `request_resend`")]
@@ -628,7 +635,8 @@ impl<O: Outbox> Session<O> {
     }
 }
 
-/// The error for a value that the dictionary accepts and the driver does not: SessionRejectReason(373)=5.
+/// Builds the error for a value that passes the dictionary but that the application rejects:
+/// SessionRejectReason(373)=5.
 pub fn out_of_range(message: &Message<'_>, tag: u32) -> FieldError {
     FieldError::wrong(RejectReason::ValueOutOfRange, tag, message.get(tag).unwrap_or_default())
 }

@@ -54,7 +54,8 @@ impl Writer {
     }
 }
 
-/// What stands in the place of BodyLength(9) until that is known. Reports have three digits; other messages are moved.
+/// A placeholder for BodyLength(9), filled in once the body is written. It has three digits, as reports need.
+/// For any other length, the body has to be shifted.
 const LENGTH_ROOM: &[u8; 6] = b"9=000\x01";
 
 /// Appends one message to `out`, and returns where the bytes that `body` has written are.
@@ -117,7 +118,7 @@ impl<'a> Fields<'a> {
         Fields { buf }
     }
 
-    /// Callers name their tags, so the compiler computes the text where this is inlined.
+    /// Writes `tag=`. Callers pass constant tags, so after inlining the digits are computed at compile time.
     #[inline(always)]
     fn tag(&mut self, tag: u32) {
         let (digits, zeros) = word::digits(u64::from(tag) % word::NUMBER_LIMIT);
@@ -134,7 +135,7 @@ impl<'a> Fields<'a> {
         word::append(self.buf, text, len);
     }
 
-    /// Bytes.
+    /// Writes a field from bytes, or nothing if `value` is empty.
     #[inline(always)]
     pub fn bytes(&mut self, tag: u32, value: &[u8]) {
         if !value.is_empty() {
@@ -143,7 +144,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A value and the end of its field.
+    /// Writes a value and its terminating SOH, replacing any embedded SOH with `?`.
     fn value(&mut self, value: &[u8]) {
         let clean = |byte: u8| if byte == SOH { b'?' } else { byte };
         if value.len() < word::LEN {
@@ -155,7 +156,7 @@ impl<'a> Fields<'a> {
         self.close(at + word::find(value, 0, SOH));
     }
 
-    /// Text.
+    /// Writes a string field, or nothing if `value` is empty.
     #[inline(always)]
     pub fn str(&mut self, tag: u32, value: &str) {
         self.bytes(tag, value.as_bytes());
@@ -174,7 +175,7 @@ impl<'a> Fields<'a> {
         self.close(at);
     }
 
-    /// Ends a field whose value has no separator before `at`.
+    /// Terminates a field, after replacing any SOH from offset `at` onwards with `?`.
     fn close(&mut self, at: usize) {
         for b in &mut self.buf[at..] {
             if *b == SOH {
@@ -184,7 +185,7 @@ impl<'a> Fields<'a> {
         self.buf.push(SOH);
     }
 
-    /// An unsigned integer.
+    /// Writes an unsigned integer field.
     #[inline(always)]
     pub fn u64(&mut self, tag: u32, value: u64) {
         self.tag(tag);
@@ -192,26 +193,26 @@ impl<'a> Fields<'a> {
         self.buf.push(SOH);
     }
 
-    /// A signed integer.
+    /// Writes a signed integer field.
     #[inline(always)]
     pub fn i64(&mut self, tag: u32, value: i64) {
         self.decimal(tag, value, 0);
     }
 
-    /// One ASCII character.
+    /// Writes a field of one ASCII character.
     #[inline(always)]
     pub fn char(&mut self, tag: u32, value: char) {
         let mut utf8 = [0; 4];
         self.bytes(tag, value.encode_utf8(&mut utf8).as_bytes());
     }
 
-    /// `Y` or `N`.
+    /// Writes a boolean field as `Y` or `N`.
     #[inline(always)]
     pub fn bool(&mut self, tag: u32, value: bool) {
         self.bytes(tag, if value { b"Y" } else { b"N" });
     }
 
-    /// `value` / 10^`decimals`, with all its decimals.
+    /// Writes `value` / 10^`decimals` with exactly `decimals` decimal places.
     #[inline(always)]
     pub fn decimal(&mut self, tag: u32, value: impl Into<i128>, decimals: u8) {
         self.tag(tag);
@@ -219,14 +220,14 @@ impl<'a> Fields<'a> {
         self.buf.push(SOH);
     }
 
-    /// An average, see [`decimal::write_average`].
+    /// Writes the average price `notional / quantity`; see [`decimal::write_average`].
     pub fn average(&mut self, tag: u32, notional: u128, quantity: u64, price_decimals: u8, decimals: u8) {
         self.tag(tag);
         decimal::write_average(self.buf, notional, quantity, price_decimals, decimals);
         self.buf.push(SOH);
     }
 
-    /// A UTCTimestamp with milliseconds.
+    /// Writes a UTCTimestamp field with millisecond precision.
     #[inline(always)]
     pub fn timestamp(&mut self, tag: u32, value: Nanos) {
         self.tag(tag);
@@ -234,12 +235,12 @@ impl<'a> Fields<'a> {
         self.buf.push(SOH);
     }
 
-    /// A part of fields that were written before.
+    /// Appends already encoded bytes, which need not end on a field boundary.
     pub(crate) fn part(&mut self, bytes: &[u8]) {
         self.buf.extend_from_slice(bytes);
     }
 
-    /// Complete fields that were written before, each with its SOH.
+    /// Appends already encoded fields, each terminated by SOH.
     pub fn raw(&mut self, fields: &[u8]) {
         debug_assert!(fields.is_empty() || fields.last() == Some(&SOH), "raw fields end with SOH");
         self.buf.extend_from_slice(fields);

@@ -1,12 +1,12 @@
-//! Short texts in a machine word, the first byte lowest. Most tags and values have a few bytes: a loop over them, or a call that copies
-//! them, takes longer than their work.
+//! SWAR helpers that process short strings packed into a little-endian `u64`. Most tags and values are only a
+//! few bytes long, so the overhead of a loop or a `memcpy` call would dominate.
 
-/// Bytes of a word.
+/// The number of bytes in a word.
 pub const LEN: usize = size_of::<u64>();
-/// The least number whose digits do not fit a word.
+/// The smallest number whose decimal digits do not fit into a word.
 pub const NUMBER_LIMIT: u64 = 100_000_000;
 
-/// A word that has this byte in every place.
+/// Returns a word with all eight bytes set to `byte`.
 const fn repeated(byte: u8) -> u64 {
     u64::from_le_bytes([byte; LEN])
 }
@@ -19,10 +19,11 @@ pub fn append(out: &mut Vec<u8>, word: u64, len: usize) {
     out.truncate(end);
 }
 
-/// The eight digits of a number below [`NUMBER_LIMIT`], and how many zeros they begin with.
+/// Formats a number below [`NUMBER_LIMIT`] as eight ASCII digits. Also returns the number of leading zeros.
 #[inline(always)]
 pub const fn digits(number: u64) -> (u64, usize) {
-    // Each step halves all parts of the word at once. A multiplication and a shift divide numbers of this size exactly.
+    // Split the number into groups of four, two and one digits, handling all groups in parallel. At these
+    // sizes, multiplying and shifting gives the exact quotient.
     let fours = (number / 10_000) | (number % 10_000) << 32;
     let hundreds = fours.wrapping_mul(10_486) >> 20 & 0x0000_007F_0000_007F;
     let twos = hundreds | fours.wrapping_sub(hundreds.wrapping_mul(100)) << 16;
@@ -31,12 +32,12 @@ pub const fn digits(number: u64) -> (u64, usize) {
     (ones | repeated(b'0'), ones.trailing_zeros() as usize / 8)
 }
 
-/// The place of the first such byte from `from` on; the length if there is none.
+/// Returns the index of the first `byte` at or after `from`, or `bytes.len()` if there is none.
 #[inline(always)]
 pub fn find(bytes: &[u8], mut from: usize, byte: u8) -> usize {
     while let Some(word) = bytes.get(from..).and_then(<[u8]>::first_chunk::<LEN>) {
         let differences = u64::from_le_bytes(*word) ^ repeated(byte);
-        // The lowest bit that is left belongs to the first byte that is zero.
+        // The lowest set bit of `zeros` marks the first zero byte of `differences`, which is the first match.
         let zeros = differences.wrapping_sub(repeated(1)) & !differences & repeated(0x80);
         if zeros != 0 {
             return from + zeros.trailing_zeros() as usize / 8;

@@ -1,7 +1,8 @@
-//! Which fields a message may and must have, and which values they may have: a table for each version of FIX.
+//! The data dictionary of each FIX version: the allowed and required fields of each message type, and their
+//! valid values.
 //!
-//! A message type of the standard that the exchange does not support is checked for its form alone. Its
-//! sender learns that it is not supported, and not that it is malformed.
+//! For a standard message type that the exchange does not support, only the structure and header are checked.
+//! The sender is thus told that the type is unsupported, not that the message is malformed.
 
 use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
@@ -21,8 +22,7 @@ pub use fix44::FIX44;
 pub use format::Format;
 pub use market_data::{FIX42_MARKET_DATA, FIX44_MARKET_DATA};
 
-/// Whether any supported version has messages of this type. A type that only a later version than the
-/// session's has counts too.
+/// Whether `text` is a standard MsgType in any supported FIX version, even one later than the session's.
 fn is_msg_type(text: &[u8]) -> bool {
     match text {
         [b'I' | b'O' | b'U'] => false,
@@ -42,7 +42,7 @@ const REQUIRED_HEADER: [u32; 4] =
 /// A repeating group.
 #[derive(Clone, Copy, Debug)]
 pub struct Group {
-    /// The field with the number of entries, which stands before them.
+    /// The NumInGroup tag, which precedes the entries.
     pub count: u32,
     /// The first field of each entry.
     pub first: u32,
@@ -76,7 +76,7 @@ pub struct MessageRule {
     pub optional: &'static [u32],
     /// Optional fields of the standard that are accepted and ignored.
     pub ignored: &'static [&'static [u32]],
-    /// Optional groups. Their form is checked, and they are ignored.
+    /// The repeating groups allowed in the message.
     pub groups: &'static [Group],
 }
 
@@ -103,7 +103,7 @@ impl MessageRule {
     }
 }
 
-/// A set of tags with one bit for each tag that orders can have.
+/// A bitset of the tags below 1024, which covers the standard order fields.
 #[derive(Default)]
 struct TagSet([u64; 16]);
 
@@ -128,10 +128,10 @@ impl TagSet {
 pub struct Dictionary {
     /// The format of each field, by its tag.
     pub formats: &'static [Format],
-    /// Fields that the version does not have, and that are supported all the same.
+    /// Supported fields that this FIX version does not define: those of later versions, and custom ones.
     pub later: &'static [(u32, Format)],
-    /// The highest SessionRejectReason(373) of the version. For a higher one, a reject has the reason in its
-    /// text alone.
+    /// The highest SessionRejectReason(373) that this version defines. For higher codes, a Reject omits the
+    /// field and gives the reason only in its text.
     pub last_reject_reason: u64,
     /// The message types that are received.
     pub heard: &'static [MessageRule],
@@ -152,12 +152,12 @@ impl Dictionary {
     }
 
     fn rule_index(&self, msg_type: &[u8]) -> Option<usize> {
-        // Types have one or two bytes: no call of `memcmp` pays off.
+        // Compare bytewise: message types have only one or two bytes, so calling `memcmp` would be slower.
         self.heard.iter().position(|rule| rule.msg_type.as_bytes().iter().eq(msg_type))
     }
 
-    /// The tags below 64 that the body of this message type may have, and those that the message must have, as bits. `None` if it must
-    /// have others too.
+    /// Returns two bitmasks over the tags below 64: those allowed in this message type's body, and those
+    /// required. Returns `None` if the type also requires a higher tag.
     #[inline]
     #[doc(hidden)]
     pub fn low_tags_of(&self, msg_type: u8) -> Option<(u64, u64)> {
@@ -165,7 +165,7 @@ impl Dictionary {
         PlainFields::find(self, index)?.low_tags()
     }
 
-    /// Whether a value has the format of a field of the standard.
+    /// Whether `value` is valid for the standard field `tag`.
     #[inline]
     pub fn has_format(&self, tag: u32, value: &[u8]) -> bool {
         self.formats
@@ -180,8 +180,8 @@ impl Dictionary {
         known.or_else(later).or_else(|| ledger::format(tag)).filter(|format| *format != Format::Undefined)
     }
 
-    /// The first error of a message, if it has one: in its form, then in its fields in their order, then a
-    /// missing field.
+    /// Validates a message and returns the first error. Checks the structure first, then each field in order,
+    /// then that no required field is missing.
     pub fn check(&self, message: &Message<'_>) -> Result<(), FieldError> {
         let index = self.rule_index(message.msg_type());
         let plain = index.and_then(|index| PlainFields::find(self, index));
@@ -276,8 +276,8 @@ impl Dictionary {
     }
 }
 
-/// The error for a field that cannot be at its place: its group has no count field or ended before it, or
-/// this message type has no such field.
+/// Builds the error for a field that is not allowed where it appears: its group's count field is missing, its
+/// group has already ended, or the message type has no such field.
 fn misplaced(message: &Message<'_>, rule: &MessageRule, tag: u32, value: &[u8]) -> FieldError {
     match rule.groups.iter().find(|group| group.contains(tag)) {
         Some(group) if message.get(group.count).is_none() => FieldError::missing(group.count),

@@ -33,7 +33,7 @@ pub enum RejectReason {
     TagOutOfOrder = 14,
     /// 15: the fields of a repeating group are out of order.
     GroupOutOfOrder = 15,
-    /// 16: a repeating group has another number of entries than its count field.
+    /// 16: the number of entries in a repeating group does not match its count field.
     GroupCount = 16,
     /// 99: the text gives the reason.
     Other = 99,
@@ -45,7 +45,7 @@ impl RejectReason {
         u64::from(self as u8)
     }
 
-    /// The text of the standard.
+    /// The standard's description of this reason.
     pub fn words(self) -> &'static str {
         match self {
             RejectReason::InvalidTag => "Invalid tag number",
@@ -76,7 +76,7 @@ pub struct Excerpt {
 }
 
 impl Excerpt {
-    /// Bytes kept.
+    /// The maximum length of an excerpt, in bytes.
     pub const MAX: usize = 40;
 
     /// Keeps the first [`Excerpt::MAX`] bytes. A byte that is not printable ASCII becomes `?`.
@@ -108,7 +108,7 @@ impl fmt::Debug for Excerpt {
 /// and the displayed error in Text(58).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FieldError {
-    /// Why.
+    /// What is wrong with the field.
     pub reason: RejectReason,
     /// The tag as it was written; `None` if the error concerns no single field or the tag is not a number.
     pub tag: Option<i64>,
@@ -117,12 +117,12 @@ pub struct FieldError {
 }
 
 impl FieldError {
-    /// `tag` is missing.
+    /// Creates the error for a missing required field.
     pub fn missing(tag: u32) -> FieldError {
         FieldError { reason: RejectReason::RequiredTagMissing, tag: Some(i64::from(tag)), value: None }
     }
 
-    /// The value of `tag` is wrong for `reason`. A password is not shown.
+    /// Creates the error for an invalid value. The value of Password(554) is left out.
     pub fn wrong(reason: RejectReason, tag: u32, value: &[u8]) -> FieldError {
         let value = (tag != tags::PASSWORD).then(|| Excerpt::new(value));
         FieldError { reason, tag: Some(i64::from(tag)), value }

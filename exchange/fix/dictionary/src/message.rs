@@ -1,4 +1,5 @@
-//! A parsed view of one message: its fields are slices of its bytes, and the table of fields is reused.
+//! A zero-copy view of a parsed FIX message. Field values are slices of the original bytes, and the field
+//! table is reused, so parsing normally allocates nothing.
 
 use crate::decimal::{self, DecimalError};
 use crate::error::{FieldError, RejectReason};
@@ -18,8 +19,8 @@ struct Field {
     end: u32,
 }
 
-/// Where the search for a tag begins, by its low bits: the index of the first field with these bits plus one, or 0 if there is none. A
-/// request is asked for dozens of tags, most of which it does not have.
+/// Speeds up tag lookups, since a request is probed for dozens of tags that it mostly lacks. Slot `tag % 128`
+/// holds one plus the index of the first field that maps to it, or 0 if none does.
 #[derive(Clone, Debug)]
 struct TagIndex([u8; 128]);
 
@@ -38,15 +39,15 @@ impl TagIndex {
         }
     }
 
-    /// No field before this one has the tag; `None` if no field has it.
+    /// The field index at which to start searching for `tag`, or `None` if the tag is certainly absent.
     #[inline]
     fn first(&self, tag: u32) -> Option<usize> {
         usize::from(self.0[tag as usize % 128]).checked_sub(1)
     }
 }
 
-/// The reusable table of a [`Message`]. It grows to the largest number of fields, and then allocates no
-/// more.
+/// Reusable storage for the field positions of a [`Message`]. It allocates only when a message has more
+/// fields than any before.
 #[derive(Clone, Debug, Default)]
 pub struct FieldTable {
     fields: Vec<Field>,
@@ -67,8 +68,8 @@ impl FieldTable {
         let mut data_field: Option<(u32, usize)> = None;
         while at < bytes.len() {
             let (tag, value_at) = split_tag(bytes, at);
-            // The length field before a data field gives its length, if there is a separator after that many
-            // bytes.
+            // A data field may contain SOH, so use the length from the preceding field, provided that an SOH
+            // follows at that offset.
             let data_end = data_field.take().filter(|(data_tag, _)| *data_tag == tag);
             let data_end = data_end.and_then(|(_, len)| value_at.checked_add(len));
             let end = match data_end.filter(|end| bytes.get(*end) == Some(&SOH)) {
@@ -151,7 +152,7 @@ pub fn digits(text: &[u8]) -> Option<u64> {
     })
 }
 
-/// A view of one message. The error of an accessor names the field, as a session reject reports it.
+/// A view of one parsed message. Accessor errors identify the field, ready for use in a session-level Reject.
 #[derive(Clone, Copy)]
 pub struct Message<'a> {
     bytes: &'a [u8],
@@ -208,7 +209,7 @@ impl<'a> Message<'a> {
         if self.get(tag).is_none() { Ok(None) } else { read(self, tag).map(Some) }
     }
 
-    /// An unsigned integer.
+    /// Reads a required field as an unsigned integer.
     pub fn u64(&self, tag: u32) -> Result<u64, FieldError> {
         let value = self.required(tag)?;
         match digits(value) {
@@ -220,7 +221,7 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// One printable character.
+    /// Reads a required field as one printable character.
     pub fn char(&self, tag: u32) -> Result<char, FieldError> {
         match self.required(tag)? {
             [c] if c.is_ascii_graphic() => Ok(char::from(*c)),
@@ -228,13 +229,13 @@ impl<'a> Message<'a> {
         }
     }
 
-    /// Text; must be UTF-8.
+    /// Reads a required field as a UTF-8 string.
     pub fn str(&self, tag: u32) -> Result<&'a str, FieldError> {
         let value = self.required(tag)?;
         std::str::from_utf8(value).map_err(|_| FieldError::wrong(RejectReason::IncorrectFormat, tag, value))
     }
 
-    /// `Y` or `N`.
+    /// Reads a required field as a boolean (`Y` or `N`).
     pub fn bool(&self, tag: u32) -> Result<bool, FieldError> {
         match self.required(tag)? {
             b"Y" => Ok(true),
@@ -248,7 +249,7 @@ impl<'a> Message<'a> {
         self.get(tag) == Some(b"Y")
     }
 
-    /// A decimal number, scaled by 10^`decimals` (at most 18).
+    /// Reads a required decimal field as an integer scaled by 10^`decimals` (at most 18).
     pub fn decimal(&self, tag: u32, decimals: u8) -> Result<i64, FieldError> {
         let value = self.required(tag)?;
         decimal::parse_scaled(value, decimals).map_err(|error| {
@@ -260,7 +261,7 @@ impl<'a> Message<'a> {
         })
     }
 
-    /// A UTCTimestamp, since the Unix epoch.
+    /// Reads a required UTCTimestamp field as nanoseconds since the Unix epoch.
     pub fn timestamp(&self, tag: u32) -> Result<Nanos, FieldError> {
         let value = self.required(tag)?;
         timestamp::parse(value).ok_or_else(|| FieldError::wrong(RejectReason::IncorrectFormat, tag, value))
@@ -293,8 +294,8 @@ impl<'a> Message<'a> {
         self.flag(tags::POSS_DUP_FLAG)
     }
 
-    /// Checks the form of the message, which does not depend on its type. It finds tags that are no number,
-    /// tags without a value, header fields after the body, and fields after the trailer.
+    /// Checks the structure common to all message types. Detects non-numeric tags, empty values, header
+    /// fields after the body, and fields after the trailer.
     pub fn check_structure(&self) -> Result<(), FieldError> {
         // 0: in the header, 1: in the body, 2: in the trailer.
         let mut part = 0;

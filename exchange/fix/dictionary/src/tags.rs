@@ -349,7 +349,7 @@ pub const fn is_trailer(tag: u32) -> bool {
 /// The data field that belongs to this length field. Its value may contain SOH.
 #[inline]
 pub fn data_field_of(length_tag: u32) -> Option<u32> {
-    // Most tags of an order are lower than all of these.
+    // Fast path: most order tags are below the lowest length tag.
     if length_tag < SECURE_DATA_LEN {
         return None;
     }

@@ -1,4 +1,4 @@
-//! UTCTimestamp as text: `YYYYMMDD-HH:MM:SS` with no, 3, 6 or 9 digits after the second.
+//! Parses and formats UTCTimestamp values: `YYYYMMDD-HH:MM:SS`, optionally with 3, 6 or 9 fractional digits.
 
 use crate::word;
 use std::cell::Cell;
@@ -13,7 +13,8 @@ pub const MILLIS_LEN: usize = 21;
 /// Appends `at` (since the Unix epoch) with milliseconds, rounded down.
 pub fn write(out: &mut Vec<u8>, at: Nanos) {
     thread_local! {
-        /// The second that was written last, and its text. Reports have two times each, nearly always of one second.
+        /// Caches the text of the most recently formatted second. Each report has two timestamps, nearly
+        /// always in the same second.
         static LAST: Cell<(u64, [u8; MILLIS_LEN])> = const { Cell::new((u64::MAX, [0; MILLIS_LEN])) };
     }
     let millis = at.0 / 1_000_000;
@@ -27,7 +28,7 @@ pub fn write(out: &mut Vec<u8>, at: Nanos) {
     out[start + MILLIS_LEN - digits.len()..].copy_from_slice(&digits);
 }
 
-/// `at` (since the Unix epoch) with milliseconds, rounded down.
+/// Formats `at` (since the Unix epoch) as a UTCTimestamp, truncated to milliseconds.
 pub fn to_text(at: Nanos) -> [u8; MILLIS_LEN] {
     let Date { year, month, day } = Date::of(at);
     let millis = at.0 / 1_000_000;
@@ -40,7 +41,7 @@ pub fn to_text(at: Nanos) -> [u8; MILLIS_LEN] {
     [y0, y1, y2, y3, m0, m1, d0, d1, b'-', h0, h1, b':', n0, n1, b':', s0, s1, b'.', f0, f1, f2]
 }
 
-/// Reads at most nine digits; `None` for anything else.
+/// Parses up to nine ASCII digits. Returns `None` if any byte is not a digit.
 #[inline(always)]
 fn number(text: &[u8]) -> Option<u64> {
     let (mut number, mut is_valid) = (0_u64, true);
@@ -51,9 +52,9 @@ fn number(text: &[u8]) -> Option<u64> {
     is_valid.then_some(number)
 }
 
-/// Parses a UTCTimestamp with seconds, or with 3, 6 or 9 digits behind them. Second 60 is the first of the
-/// next minute. `None`: the text is no timestamp, or the day does not exist or is not in the years 1970 to
-/// 2500.
+/// Parses a UTCTimestamp with 0, 3, 6 or 9 fractional digits. A leap second (60) maps to the start of the
+/// next minute. Returns `None` if the text is malformed, or the date does not exist or is outside the years
+/// 1970 to 2500.
 pub fn parse(text: &[u8]) -> Option<Nanos> {
     let (whole, rest) = text.split_first_chunk::<17>()?;
     let fraction = match rest {
@@ -76,7 +77,7 @@ pub fn parse(text: &[u8]) -> Option<Nanos> {
     Some(Nanos(date.begin()?.0 + (hour * 3600 + minute * 60 + second) * NANOS_PER_SECOND + fraction))
 }
 
-/// Parses a date, `YYYYMMDD`: its first instant in UTC. `None` as in [`parse`].
+/// Parses a `YYYYMMDD` date as midnight UTC. Returns `None` in the same cases as [`parse`].
 pub fn parse_date(text: &[u8]) -> Option<Nanos> {
     let mut midnight = *b"00000000-00:00:00";
     midnight[..8].copy_from_slice(text.get(..8).filter(|_| text.len() == 8)?);

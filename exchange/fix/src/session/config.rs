@@ -45,9 +45,10 @@ pub struct Config {
     pub max_message: usize,
     /// Bytes that may wait unread (while the driver decides on a Logon) before the peer is disconnected.
     pub max_inbox: usize,
-    /// Messages that may wait behind a gap. Further ones are dropped and requested again.
+    /// The maximum number of out-of-order messages to queue during a sequence gap. Further ones are dropped
+    /// and requested again.
     pub max_queued_messages: usize,
-    /// Bytes that may wait behind a gap.
+    /// The maximum bytes of out-of-order messages to queue during a sequence gap.
     pub max_queued_bytes: usize,
     /// Whether every Logon resets both sequence numbers to 1. An initiator sends ResetSeqNumFlag(141)=Y; an
     /// acceptor resets them even if the Logon has no such flag.

@@ -1,4 +1,5 @@
-//! The session's state, and how a received message changes it: one handler for each state.
+//! The session's state machine, with one inbound message handler per state. Application messages reach the
+//! driver only in sequence, and only after identity and dictionary checks.
 
 use super::config::Config;
 use super::logon::PendingLogon;
@@ -11,13 +12,13 @@ use crate::tags::{self, msg_type};
 use std::fmt;
 use wire::Nanos;
 
-/// Higher sequence numbers are refused, so that counting on from one never overflows.
+/// The highest sequence number accepted, low enough that incrementing can never overflow.
 pub(super) const MAX_SEQ_NUM: u64 = 1 << 62;
 
-/// The number of our last ResendRequests whose sequence numbers are kept.
+/// How many of our most recent ResendRequests have their sequence numbers remembered.
 pub(super) const TRACKED_RESEND_REQUESTS: usize = 4;
 
-/// Messages that the peer requests again.
+/// A range of sequence numbers to resend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ResendRange {
     /// The first number.
@@ -75,8 +76,8 @@ pub(super) struct Core<O> {
     pub(super) test_request_sent_at: Option<Nanos>,
     pub(super) gap: Gap,
     pub(super) outbox: O,
-    /// The number that was expected of the peer when the session was taken over; 0 once earlier messages were
-    /// requested again.
+    /// The inbound sequence number expected at the takeover. `request_resend` resets it to 0, so that it runs
+    /// only once.
     pub(super) takeover_next_in: u64,
     /// The first number that this process has sent. Messages below it were sent by another process, before
     /// the session was taken over.
@@ -86,11 +87,11 @@ pub(super) struct Core<O> {
     pub(super) recall_range: Option<ResendRange>,
     /// Whether the driver is still to be asked for the messages of `recall_range`.
     pub(super) recall_due: bool,
-    /// The messages of the other process, while they are resent.
+    /// The messages that the session's previous owner sent, kept while they are being resent.
     pub(super) recalled_messages: O,
     /// The range that is still to be resent.
     pub(super) resending: Option<ResendRange>,
-    /// The first number of the peer's request: the peer waits for this one.
+    /// The first sequence number of the latest resend request, which is the one that the peer is waiting for.
     pub(super) resend_begin: u64,
     /// MsgSeqNum(34) of our Logon on this connection; 0: none.
     pub(super) logon_seq: u64,
@@ -98,19 +99,19 @@ pub(super) struct Core<O> {
     pub(super) resend_request_seqs: [u64; TRACKED_RESEND_REQUESTS],
     /// Whether a Logout explains to the peer why its first message is refused.
     pub(super) explains_refusals: bool,
-    /// The BeginString(8) of a peer of another version, while it is refused.
+    /// Overrides our BeginString(8) while rejecting a peer that uses another FIX version.
     pub(super) foreign_begin_string: Option<&'static str>,
     /// Whether messages may have been sent before under other numbers, so that they carry PossResend(97)=Y.
     pub(super) possible_resend: bool,
     /// Bytes to transmit.
     pub(super) out: Vec<u8>,
-    /// Set when the session has logged on and the driver does not know yet: whether the sequence numbers were
+    /// `Some` after a logon until the driver has been told. The value says whether the sequence numbers were
     /// reset.
     pub(super) unreported_logon: Option<bool>,
     pub(super) counters: Counters,
 }
 
-/// Why a message does not belong to this session, or not to this time.
+/// Why a message fails the CompID and SendingTime checks.
 #[derive(Clone, Copy)]
 enum IdentityError {
     /// A field is missing or malformed: reject the message and go on.
@@ -150,7 +151,7 @@ impl<O: Outbox> Core<O> {
         self.state = State::Closing(why);
     }
 
-    /// Counts the message if its number is the expected one.
+    /// Advances the inbound sequence number if `seq` is the expected one.
     pub(super) fn count_received(&mut self, seq: u64) {
         if seq == self.next_in {
             self.next_in += 1;
@@ -182,12 +183,14 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// For an initiator: the reason to disconnect, if the Logon is not of this session.
+    /// For an initiator: returns the reason to disconnect if the peer's Logon fails the CompID or SendingTime
+    /// check.
     pub(super) fn logon_identity_error(&self, message: &Message<'_>) -> Option<DisconnectReason> {
         self.check_identity(message).err().map(|error| error.reason())
     }
 
-    /// For an acceptor: refuses a Logon that is not of this session. Returns false if it is.
+    /// For an acceptor: rejects a Logon that fails the CompID or SendingTime check. Returns whether it was
+    /// rejected.
     pub(super) fn refuse_foreign_logon(&mut self, message: &Message<'_>) -> bool {
         let Err(error) = self.check_identity(message) else { return false };
         let why = error.reason();
@@ -221,7 +224,8 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// Whether the session is logged on, misses no message, and has nothing to tell its driver.
+    /// Whether the fast path may be used: the session is logged on, has no sequence gap, and has no pending
+    /// notification for the driver.
     #[inline]
     pub(super) fn awaits_only_messages(&self) -> bool {
         self.state == State::Active
@@ -230,7 +234,8 @@ impl<O: Outbox> Core<O> {
             && self.gap.is_closed()
     }
 
-    /// Whether this is the next message of this session.
+    /// Whether `order` has the expected sequence number, this session's CompIDs and an acceptable
+    /// SendingTime.
     #[inline]
     pub(super) fn is_next(&self, order: &crate::PlainOrder<'_>) -> bool {
         let is_in_time = |tolerance: Nanos| order.sending_time.0.abs_diff(self.now.0) <= tolerance.0;
@@ -240,7 +245,7 @@ impl<O: Outbox> Core<O> {
             && self.config.sending_time_tolerance.is_none_or(is_in_time)
     }
 
-    /// Counts such a message as received.
+    /// Records the receipt of a fast-path message, and advances the inbound sequence number.
     pub(super) fn count_plain_order(&mut self) {
         self.counters.received += 1;
         self.next_in += 1;
@@ -264,8 +269,8 @@ impl<O: Outbox> Core<O> {
         let seq = match message.seq() {
             Ok(seq) => seq,
             Err(error) => {
-                // FIX 4.4 volume 2: without a number there is nothing to reject, and the connection is not
-                // sane.
+                // Per FIX 4.4 volume 2, a missing MsgSeqNum is fatal. A Reject could not refer to the
+                // message, so log out instead.
                 self.logout(DisconnectReason::NoSeqNum, Some(format_args!("{error}")));
                 self.close(DisconnectReason::NoSeqNum);
                 return MessageOutcome::None;
@@ -359,7 +364,7 @@ impl<O: Outbox> Core<O> {
         false
     }
 
-    /// Logs out with both numbers in the text, and disconnects.
+    /// Sends a Logout that states the expected and received sequence numbers, then disconnects.
     pub(super) fn logout_seq_too_low(&mut self, seq: u64) {
         let expected = self.next_in;
         self.logout(
@@ -401,8 +406,8 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// Rejects a message above the size limit, of which only the beginning was kept. Its number counts: a
-    /// resent message would be as long.
+    /// Rejects an oversized message, of which only the header was kept. Its sequence number is consumed,
+    /// because a resend would be just as long.
     pub(super) fn on_oversized_message(&mut self, message: &Message<'_>) {
         self.counters.received += 1;
         self.last_received_at = self.now;
@@ -437,8 +442,8 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// The number of a Logout is not checked: the peer may always log out. Missing messages are found at the
-    /// next Logon.
+    /// Handles the peer's Logout whatever its sequence number, since the peer may always log out. Any gap is
+    /// detected at the next Logon.
     fn on_logout(&mut self, seq: u64) -> MessageOutcome {
         self.count_received(seq);
         self.send_admin(msg_type::LOGOUT, |_| {});
@@ -446,8 +451,9 @@ impl<O: Outbox> Core<O> {
         MessageOutcome::LoggedOut
     }
 
-    /// After our Logout only its answer and ResendRequests are handled. Other messages are not counted, so
-    /// they are requested again after the next Logon.
+    /// Handles a message that arrives after our Logout. Only the Logout reply and ResendRequests are
+    /// processed. Other messages do not advance the sequence number, so they are requested again after the
+    /// next Logon.
     fn on_message_after_logout(&mut self, message: &Message<'_>, why: DisconnectReason) -> MessageOutcome {
         let Ok(seq) = message.seq() else { return MessageOutcome::None };
         if !self.has_own_begin_string(message) || self.check_identity(message).is_err() {

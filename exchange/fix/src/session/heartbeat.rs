@@ -14,12 +14,12 @@ fn after(at: Nanos, wait: Nanos) -> Nanos {
 }
 
 impl<O: Outbox> Core<O> {
-    /// Silence of the peer that is tolerated: the heartbeat interval, and a fifth of it for the way.
+    /// How long the peer may stay silent: the heartbeat interval plus 20% for transmission time.
     fn heartbeat_timeout(&self) -> Nanos {
         Nanos(self.heartbeat_interval.0.saturating_add(self.heartbeat_interval.0 / 5))
     }
 
-    /// When the peer's silence leads to a TestRequest, or after an unanswered one to a disconnect.
+    /// When to send a TestRequest to a silent peer or, if one is already outstanding, when to disconnect.
     fn silence_deadline(&self) -> Nanos {
         after(self.test_request_sent_at.unwrap_or(self.last_received_at), self.heartbeat_timeout())
     }
@@ -51,8 +51,8 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// Does what is due. Returns true if that was a heartbeat, so that the session has been idle for one
-    /// interval.
+    /// Handles expired timers. Returns true if a heartbeat was sent, which means that the session has sent
+    /// nothing else for a full interval.
     pub(super) fn on_timeout(&mut self) -> bool {
         if self.next_deadline().is_none_or(|deadline| deadline > self.now) {
             return false;

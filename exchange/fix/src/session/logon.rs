@@ -1,4 +1,5 @@
-//! The Logon of either side, the driver's decision, and the reset of the sequence numbers.
+//! The Logon handshake for acceptors and initiators, including the driver's decision to accept and sequence
+//! number resets.
 
 use super::config::Role;
 use super::core::{Core, MessageOutcome, ResendRange, State};
@@ -11,7 +12,8 @@ use crate::{FieldError, Outbox, Version};
 use std::fmt;
 use wire::Nanos;
 
-/// Time in which the peer may resend by itself what our NextExpectedMsgSeqNum(789) shows to be missing.
+/// How long to wait for the peer to resend in response to our NextExpectedMsgSeqNum(789) before sending an
+/// explicit ResendRequest.
 const IMPLICIT_RESEND_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
 /// The fields of a Logon that are needed to answer it.
@@ -63,7 +65,7 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// `next_expected` is the value of NextExpectedMsgSeqNum(789).
+    /// Sends our Logon, with `next_expected` as NextExpectedMsgSeqNum(789) if given.
     fn send_logon(&mut self, heartbeat_secs: u64, reset: bool, next_expected: Option<u64>) {
         self.heartbeat_interval = seconds(heartbeat_secs);
         self.logon_seq = self.next_out;
@@ -84,8 +86,8 @@ impl<O: Outbox> Core<O> {
         });
     }
 
-    /// Acceptor: handles the first message. A peer that is not of this session gets no answer, unless the
-    /// driver has allowed one.
+    /// Handles an acceptor's first message. A peer that does not match this session is disconnected silently,
+    /// unless `explains_refusals` is set.
     pub(super) fn on_first_message(&mut self, message: &Message<'_>) -> MessageOutcome {
         if message.msg_type() != msg_type::LOGON.as_bytes() {
             self.close(DisconnectReason::NotLogon);
@@ -121,8 +123,8 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// Refuses a Logon of another version. The answer has the version of its sender, who could not read it
-    /// otherwise.
+    /// Rejects a Logon with the wrong FIX version. The Logout uses the peer's BeginString, so that the peer
+    /// can parse it.
     fn refuse_version(&mut self, message: &Message<'_>) {
         let ours = self.config.version;
         let (got, expected) = (Excerpt::new(message.begin_string()), ours.begin_string());
@@ -208,8 +210,8 @@ impl<O: Outbox> Core<O> {
         let next_in = self.next_in + u64::from(pending.seq == self.next_in);
         self.send_logon(pending.heartbeat_secs, pending.reset_requested, expected.map(|_| next_in));
         if expected.is_some() && pending.seq > self.next_in {
-            // Our Logon shows what is missing. If the peer does not resend it by itself, a ResendRequest
-            // follows soon.
+            // The NextExpectedMsgSeqNum in our Logon acts as an implicit resend request. Backdate the gap
+            // timer, so that an explicit ResendRequest follows soon if the peer ignores it.
             let wait = self.config.gap_timeout.0.saturating_sub(IMPLICIT_RESEND_TIMEOUT.0);
             self.gap.requested = Some(PendingResendRequest {
                 through: pending.seq - 1,
@@ -225,8 +227,8 @@ impl<O: Outbox> Core<O> {
 
     pub(super) fn on_refused(&mut self, text: Option<fmt::Arguments<'_>>) -> Result<(), NoLogonPending> {
         let State::LogonPending(pending) = self.state else { return Err(NoLogonPending) };
-        // A refused reset leaves the numbers as they are. Without a reset the Logon counts if its number is
-        // the expected one.
+        // A rejected reset leaves the sequence numbers unchanged. Any other rejected Logon consumes its
+        // number, if that is the expected one.
         if !pending.reset_requested {
             self.count_received(pending.seq);
         }
@@ -282,7 +284,8 @@ impl<O: Outbox> Core<O> {
             return MessageOutcome::None;
         }
         self.become_active(seq, reset);
-        // Messages that were sent since our Logon were only kept in the outbox.
+        // Messages submitted while our Logon was unanswered were only stored in the outbox. Transmit them
+        // now.
         if self.next_out > sent + 1 {
             self.resend(ResendRange { from: sent + 1, through: None });
         }

@@ -8,8 +8,8 @@ use crate::tags::{self, msg_type};
 use crate::{Fields, Header, Outbox, Sent};
 use std::fmt;
 
-/// The routing fields of a message, and the fields of its answer that get their values (FIX 4.4 volume 1,
-/// "Third party message routing").
+/// Maps each routing tag of an inbound message to the tag that carries its value in the response (FIX 4.4
+/// volume 1, "Third party message routing").
 const RETURN_ROUTES: [(u32, u32); 6] = [
     (tags::DELIVER_TO_COMP_ID, tags::ON_BEHALF_OF_COMP_ID),
     (tags::DELIVER_TO_SUB_ID, tags::ON_BEHALF_OF_SUB_ID),
@@ -75,7 +75,7 @@ impl<O: Outbox> Core<O> {
         let transmits_now = is_active && self.resending.is_none();
         let seq = self.write_message(kind.as_bytes(), true, transmits_now, body);
         if let Some(ResendRange { through: Some(last), .. }) = self.resending.as_mut().filter(|_| is_active) {
-            // It is sent after the older messages that are being resent.
+            // Extend the resend in progress, so that this message follows the older ones.
             *last = seq;
         }
         seq
@@ -105,8 +105,9 @@ impl<O: Outbox> Core<O> {
         self.reject(message, error.reason, error.tag, format_args!("{error}"));
     }
 
-    /// Sends a session Reject(3) of `message`. The caller has counted its number. It is resent like an application
-    /// message, as FIX 4.4 volume 2 has it: a request may have no other answer.
+    /// Sends a session Reject(3) for `message`, whose sequence number the caller has already handled. As FIX
+    /// 4.4 volume 2 specifies, the Reject is kept for resends, because it may be the only response to a
+    /// request.
     pub(super) fn reject(
         &mut self,
         message: &Message<'_>,

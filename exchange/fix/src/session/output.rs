@@ -21,13 +21,13 @@ pub enum Output<'a> {
     /// [`crate::Session::reject_current`] or [`crate::Session::business_reject_current`] before polling
     /// again.
     Application(Message<'a>),
-    /// The peer requests messages that another process sent before this session was taken over
-    /// ([`crate::Session::take_over`]): up to `count` of them, the last one with the number `below` - 1.
-    /// Answer, now or later, with [`crate::Session::answer_recall`].
+    /// The peer has requested a resend of messages that another process sent before the takeover
+    /// ([`crate::Session::take_over`]). The driver should rebuild up to `count` messages, ending at sequence
+    /// number `below - 1`, and supply them now or later through [`crate::Session::answer_recall`].
     RecallRequested {
         /// The first sequence number that this session has sent itself.
         below: u64,
-        /// How many numbers below that one are requested.
+        /// How many sequence numbers before `below` are requested.
         count: u64,
     },
     /// The peer sent a session Reject(3). Log it.
@@ -37,8 +37,8 @@ pub enum Output<'a> {
         /// Text(58) of the Logout.
         text: Option<&'a [u8]>,
     },
-    /// Close the connection. All bytes to transmit came before. Do not call [`crate::Session::disconnected`]
-    /// for it.
+    /// Close the connection. All pending bytes have already been returned for transmission. Do not call
+    /// [`crate::Session::disconnected`] afterwards.
     Disconnect(DisconnectReason),
 }
 
@@ -54,7 +54,7 @@ pub struct LogonRequest<'a> {
     pub heartbeat_secs: u64,
     /// Whether accepting it resets both sequence numbers (ResetSeqNumFlag(141), or the configuration).
     pub reset: bool,
-    /// Whether the session was logged on already: the Logon resets it.
+    /// Whether this is an in-session Logon, sent to reset the sequence numbers.
     pub in_session: bool,
     /// The whole Logon, for Username(553) and Password(554).
     pub message: Message<'a>,
@@ -118,13 +118,13 @@ pub enum DisconnectReason {
 pub struct Counters {
     /// Well-formed messages received.
     pub received: u64,
-    /// Messages sent, with resent ones.
+    /// Messages sent, including resends.
     pub sent: u64,
-    /// Pieces of input that are no message.
+    /// Runs of input discarded as garbled.
     pub garbled: u64,
     /// Messages ignored as duplicates (PossDupFlag(43)=Y).
     pub duplicates: u64,
-    /// Messages dropped because too many waited behind a gap.
+    /// Out-of-order messages dropped because the gap queue was full.
     pub queue_overflows: u64,
     /// ResendRequests sent.
     pub gaps_asked: u64,

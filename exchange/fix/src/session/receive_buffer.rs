@@ -1,11 +1,13 @@
-//! Received bytes that are not handled yet, and the current message.
+//! Buffers received bytes and yields one message at a time. The *current* message stays available until it is
+//! released, so that the driver can read or reject it without copying.
 
 use crate::SOH;
 use crate::frame::{Garbled, Scan, announced_len, check_sum, scan};
 use crate::message::{FieldTable, Message};
 use std::hash::{Hash, Hasher};
 
-/// Reused memory whose content means nothing between calls, so all values are equal.
+/// A reusable buffer whose contents are not part of the session's state, and are therefore ignored by `Eq`
+/// and `Hash`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scratch<T>(pub(super) T);
 
@@ -29,15 +31,15 @@ enum Current {
     Stream {
         len: usize,
     },
-    /// The same, and the table does not have its fields.
+    /// In the first `len` unread bytes of the stream, but not yet parsed into the field table.
     Unparsed {
         len: usize,
     },
-    /// In `replay`: it was queued behind a gap.
+    /// In `replay`, for example because it arrived early and was queued until the gap was filled.
     Replay,
 }
 
-/// The bytes that are kept of an oversized message: they hold its header.
+/// How many bytes of an oversized message to keep, enough for its header.
 const HEADER_BYTES: usize = 1 << 10;
 /// The length of SOH, `10=nnn`, SOH.
 const TRAILER_BYTES: usize = 8;
@@ -46,7 +48,7 @@ const TRAILER_BYTES: usize = 8;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct OversizedMessage {
     head: Vec<u8>,
-    /// The number of bytes skipped, and their sum.
+    /// The number of bytes skipped so far. `sum` is their running checksum.
     skipped_len: usize,
     sum: u8,
     /// The bytes that are still to come, if BodyLength(9) is right.
@@ -54,7 +56,7 @@ struct OversizedMessage {
 }
 
 impl OversizedMessage {
-    /// Skips bytes that belong to it.
+    /// Consumes part of the message, keeping only its header and running checksum.
     fn skip(&mut self, bytes: &[u8]) {
         self.head.extend_from_slice(&bytes[..bytes.len().min(HEADER_BYTES - self.head.len())]);
         self.skipped_len += bytes.len();
@@ -62,8 +64,8 @@ impl OversizedMessage {
         self.sum = self.sum.wrapping_add(check_sum(bytes));
     }
 
-    /// Where it ends in these bytes, if it does. A short message whose BodyLength(9) is too large ends where
-    /// the received bytes end with the right CheckSum(10).
+    /// Returns the offset in `bytes` at which the message ends, if it does. A short message with an
+    /// overstated BodyLength(9) is recognized when the received bytes end with a correct CheckSum(10).
     fn end(&self, bytes: &[u8], max_len: usize) -> Option<usize> {
         let is_short = self.skipped_len + bytes.len() <= max_len;
         let end = if self.remaining <= bytes.len() { self.remaining } else { bytes.len() };
@@ -145,9 +147,9 @@ impl ReceiveBuffer {
         self.replay.clear();
     }
 
-    /// Makes the next message of the stream the current one; `None` if none is complete. Garbled bytes are
-    /// skipped. An oversized message is skipped to its end if `skips_long`, and its beginning is the current
-    /// message then.
+    /// Makes the next message in the stream current. Returns `None` if none is complete, and an error after
+    /// skipping garbled bytes. With `skips_long`, an oversized message is skipped to its end, and its header
+    /// becomes the current message.
     pub(super) fn next(&mut self, max_len: usize, skips_long: bool) -> Option<Result<(), Garbled>> {
         debug_assert_eq!(self.current, Current::None, "the current message is released first");
         if let Some(oversized) = self.oversized.take() {
@@ -175,7 +177,7 @@ impl ReceiveBuffer {
         }
     }
 
-    /// The bytes of the next message of the stream, if it is complete and nothing stands before it.
+    /// Returns the next message without consuming it, if it is complete and nothing must be skipped first.
     #[inline]
     pub(super) fn peek(&self, max_len: usize) -> Option<&[u8]> {
         let unread = &self.buf[self.start..];
@@ -190,7 +192,7 @@ impl ReceiveBuffer {
         self.current = Current::Unparsed { len };
     }
 
-    /// Parses the current message, unless it is.
+    /// Parses the current message, if that has not been done yet.
     pub(super) fn parse_current(&mut self) {
         if let Current::Unparsed { len } = self.current {
             self.current = Current::Stream { len };
@@ -218,7 +220,7 @@ impl ReceiveBuffer {
             self.start += oversized.remaining;
             return Some(Err(Garbled::CheckSum));
         }
-        // The last bytes may be the beginning of its trailer, so they are checked again.
+        // Leave the last few bytes unread, because they may be the start of the trailer.
         let skip = unread.len().saturating_sub(TRAILER_BYTES - 1);
         oversized.skip(&unread[..skip]);
         self.start += skip;
@@ -226,7 +228,7 @@ impl ReceiveBuffer {
         None
     }
 
-    /// Makes a message that was queued behind a gap the current one.
+    /// Makes a stored message current, such as one that was queued during a sequence gap.
     pub(super) fn replay(&mut self, bytes: Vec<u8>) {
         self.replay = bytes;
         self.current = Current::Replay;

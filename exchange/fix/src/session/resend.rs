@@ -1,4 +1,5 @@
-//! Gaps in both directions: requesting missing messages of the peer, and answering its ResendRequests.
+//! Sequence gap recovery in both directions: requesting missing messages from the peer, and serving its
+//! ResendRequests.
 
 use super::core::{Core, MAX_SEQ_NUM, MessageOutcome, ResendRange, State};
 use crate::error::{FieldError, RejectReason};
@@ -9,7 +10,7 @@ use crate::{Header, Outbox};
 use std::collections::BTreeMap;
 use wire::Nanos;
 
-/// Bytes of each piece, if a resend is sent in pieces.
+/// The size of each chunk when `resends_in_pieces` is set.
 pub(super) const RESEND_PIECE_BYTES: usize = 16 << 10;
 
 /// A ResendRequest of ours that is not answered completely.
@@ -21,7 +22,7 @@ pub(super) struct PendingResendRequest {
     pub(super) at: Nanos,
 }
 
-/// A sequence number behind a gap.
+/// An entry in the queue of messages that arrived ahead of the expected sequence number.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Queued {
     /// The message, to be handled when its number is the expected one.
@@ -31,8 +32,8 @@ pub(super) enum Queued {
     Handled,
 }
 
-/// The messages that are missing from the peer, and those queued behind them. The queue is bounded by number
-/// and bytes: a message beyond the bound is dropped and requested again.
+/// An inbound sequence gap, and the later messages queued until it is filled. The queue is bounded by count
+/// and bytes; messages that do not fit are dropped and requested again.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Gap {
     pub(super) requested: Option<PendingResendRequest>,
@@ -57,7 +58,7 @@ impl Gap {
         self.waiting.is_empty()
     }
 
-    /// Whether no message is missing, waits or is requested.
+    /// Whether there is no gap: no queued message, outstanding ResendRequest or unfinished gap fill.
     pub(super) fn is_closed(&self) -> bool {
         self.waiting.is_empty() && self.requested.is_none() && self.filled_to == 0
     }
@@ -151,8 +152,8 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// Requests messages again that the other process received before the session was taken over. Messages
-    /// that have arrived since stay handled.
+    /// Asks the peer to resend the last `count` messages that the previous owner received before the
+    /// takeover. Messages received since then are not processed again.
     pub(super) fn request_resend(&mut self, count: u64) {
         let first = std::mem::take(&mut self.takeover_next_in);
         let (from, most) = (first.saturating_sub(count).max(1), self.config.max_queued_messages);
@@ -194,17 +195,17 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// The number of messages below `first_own_seq` that the driver has to supply, if it does not know yet.
+    /// If the driver has yet to be asked for the previous owner's messages, returns how many are needed below
+    /// `first_own_seq`.
     pub(super) fn take_recall(&mut self) -> Option<u64> {
         let due = std::mem::take(&mut self.recall_due);
         self.recall_range.filter(|_| due).map(|range| self.first_own_seq - range.from)
     }
 
-    /// The driver has supplied the messages of the other process. They are resent before our own.
+    /// Resends the requested range, now that the driver has supplied the previous owner's messages.
     pub(super) fn on_recalled(&mut self, messages: O) {
         let Some(range) = self.recall_range.take() else { return };
-        // If the peer has sent two requests, the rest of the first one may need messages that are not among
-        // these.
+        // Finish any resend in progress first. It may need recalled messages that are about to be replaced.
         self.resend_piece(usize::MAX);
         self.recalled_messages = messages;
         self.resend(range);
@@ -240,12 +241,13 @@ impl<O: Outbox> Core<O> {
         self.resend_piece(if self.config.resends_in_pieces { RESEND_PIECE_BYTES } else { usize::MAX });
     }
 
-    /// Resends this many bytes, and the last message completely.
+    /// Continues the current resend until at least `bytes` bytes are written or the range is complete.
+    /// Messages are never split.
     pub(super) fn resend_piece(&mut self, bytes: usize) {
         let Some(ResendRange { from: mut at, through }) = self.resending else { return };
         let end = through.unwrap_or(self.next_out - 1);
         let full = self.out.len().saturating_add(bytes);
-        // Both are taken out for the time being, so that they can be read while messages are written.
+        // Move both stores out of `self`, so that they can be read while `self` is mutably borrowed.
         let (others, own) = (std::mem::take(&mut self.recalled_messages), std::mem::take(&mut self.outbox));
         while at <= end && self.out.len() < full {
             let next_of_others = others.next_from(at).filter(|next| *next < self.first_own_seq);
@@ -272,12 +274,12 @@ impl<O: Outbox> Core<O> {
         self.recalled_messages = O::default();
     }
 
-    /// Sends a gap fill from `at` to `next`, and more that end at `next` and begin at later administrative
-    /// messages of this connection.
+    /// Sends a gap fill from `at` to `next`, plus overlapping ones that start after this connection's Logon
+    /// and at our ResendRequests.
     ///
-    /// Many peers queue messages that arrive early, among them our Logon, and not our ResendRequests. Such a
-    /// peer may already wait for a number after `at`, and would drop a gap fill that begins at `at`. For a
-    /// peer that waits for `at`, the further gap fills are duplicates.
+    /// Many FIX engines queue messages that arrive early, including our Logon but not our ResendRequests.
+    /// Such a peer may already expect a number beyond `at`, and would drop the first gap fill. A peer that
+    /// does expect `at` ignores the extra ones as duplicates.
     fn send_gap_fills(&mut self, at: u64, next: u64) {
         self.send_gap_fill(at, next);
         if at < self.logon_seq || at == self.resend_begin {
@@ -307,7 +309,8 @@ impl<O: Outbox> Core<O> {
             target: &self.target,
             seq,
             sending_time: self.now,
-            // The clock of the process that sent it first may have been ahead of ours.
+            // OrigSendingTime must not be after SendingTime, but the original sender's clock may have been
+            // ahead of ours.
             original_sending_time: Some(sent.sending_time.min(self.now)),
             possible_resend: sent.possible_resend,
         };
@@ -336,8 +339,8 @@ impl<O: Outbox> Core<O> {
         self.counters.sent += 1;
     }
 
-    /// Handles a gap fill with the expected number, which is counted already: the messages up to NewSeqNo(36)
-    /// will not be sent.
+    /// Handles an in-sequence gap fill, whose own number has already been consumed. The peer will not resend
+    /// the messages before NewSeqNo(36).
     pub(super) fn on_gap_fill(&mut self, message: &Message<'_>) -> MessageOutcome {
         match message.u64(tags::NEW_SEQ_NO) {
             // `next_in` is the gap fill's own number plus one: it fills at least itself.
@@ -351,8 +354,9 @@ impl<O: Outbox> Core<O> {
         MessageOutcome::None
     }
 
-    /// Passes the numbers that a gap fill covers, up to an application message that has arrived all the same. Many engines fill up to
-    /// their next number, so also over what they have sent since the Logon, and such a request must not stay without an answer.
+    /// Advances the inbound sequence number through a gap fill, stopping at any application message that is
+    /// already queued. Many FIX engines gap-fill up to their next outbound number, which also covers requests
+    /// sent since the Logon. Those requests must still be answered.
     pub(super) fn pass_filled(&mut self) {
         if self.next_in >= self.gap.filled_to {
             self.gap.filled_to = 0;
@@ -387,7 +391,8 @@ impl<O: Outbox> Core<O> {
         MessageOutcome::None
     }
 
-    /// Without RefTagID(371), as acceptance definition 11c has it; the text names the tag.
+    /// Rejects an invalid NewSeqNo(36). FIX acceptance test 11c expects no RefTagID(371), so only the text
+    /// names the tag.
     fn reject_new_seq_no(&mut self, message: &Message<'_>, next: u64) {
         let words = RejectReason::ValueOutOfRange.words();
         let expected = self.next_in;

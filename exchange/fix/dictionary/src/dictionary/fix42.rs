@@ -6,8 +6,8 @@ use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};
 /// FIX 4.2.
 pub static FIX42: Dictionary = Dictionary {
     formats: &FORMATS,
-    // Price limits, tick rules and self-match prevention came with FIX 5.0. Cancel on disconnect is in no
-    // version: these two tags are a convention of exchanges. Those from 5000 on are ours.
+    // Price limits, tick rules and self-match prevention are borrowed from FIX 5.0. The cancel-on-disconnect
+    // tags (35002, 35003) are a convention among exchanges. The 5000 range is Lockstep's own.
     later: &[
         (1148, Format::Decimal),
         (1149, Format::Decimal),
@@ -136,7 +136,7 @@ const ORDER_GROUPS: &[Group] = &[
     Group { count: 386, first: 336, others: &[], groups: &[] },
 ];
 
-/// Tags above the highest do not exist, nor do those of the first row.
+/// Field formats, indexed by tag. Tags beyond the table or listed as `Undefined` do not exist in FIX 4.2.
 static FORMATS: [Format; 447] = by_tag(&[
     (
         Format::Undefined,

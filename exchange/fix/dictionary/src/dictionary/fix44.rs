@@ -6,8 +6,8 @@ use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};
 /// FIX 4.4.
 pub static FIX44: Dictionary = Dictionary {
     formats: &FORMATS,
-    // Price limits, tick rules and self-match prevention came with FIX 5.0. Cancel on disconnect is in no
-    // version: these two tags are a convention of exchanges. Those from 5000 on are ours.
+    // Price limits, tick rules and self-match prevention are borrowed from FIX 5.0. The cancel-on-disconnect
+    // tags (35002, 35003) are a convention among exchanges. The 5000 range is Lockstep's own.
     later: &[
         (1148, Format::Decimal),
         (1149, Format::Decimal),
@@ -106,7 +106,8 @@ pub static FIX44: Dictionary = Dictionary {
         MessageRule {
             msg_type: "q",
             required: &[11, 530, 60],
-            // The standard has no Account(1) here. It limits a mass cancel to one account, as OrderID(37) does to one order.
+            // The standard has no Account(1) here. It limits a mass cancel to one account, as OrderID(37)
+            // does to one order.
             optional: &[55, 54, 1, 37, 5029, 5041, 5042],
             ignored: &[&[58, 336, 526, 625], ENCODED_TEXT, INSTRUMENT, UNDERLYING],
             groups: &[SECURITY_IDS, EVENTS, UNDERLYING_IDS, UNDERLYING_STIPULATIONS],
@@ -229,7 +230,7 @@ pub(super) const LEGS: Group = Group {
 pub(super) const TRADING_SESSIONS: Group = flat(386, 336, &[625]);
 const STIPULATIONS: Group = flat(232, 233, &[234]);
 
-/// Tags above the highest do not exist, nor do those of the first row.
+/// Field formats, indexed by tag. Tags beyond the table or listed as `Undefined` do not exist in FIX 4.4.
 static FORMATS: [Format; 957] = by_tag(&[
     (
         Format::Undefined,

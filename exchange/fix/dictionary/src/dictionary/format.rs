@@ -63,7 +63,7 @@ impl Format {
     }
 }
 
-/// A table of formats by tag, for tags below `N`: those of the rows, and text for all others.
+/// Builds a format table indexed by tag, for tags below `N`. Tags not listed in `rows` default to `Text`.
 pub(super) const fn by_tag<const N: usize>(rows: &[(Format, &[u32])]) -> [Format; N] {
     let mut formats = [Format::Text; N];
     formats[0] = Format::Undefined;

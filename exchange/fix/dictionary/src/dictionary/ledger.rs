@@ -1,5 +1,5 @@
-//! Messages and fields for the ledger, in every version. The standard has none for transfers of money between
-//! accounts, and leaves message types that begin with U, and tags from 5000 on, to agreements.
+//! The ledger's messages and fields, shared by all FIX versions. The standard has no messages for transfers
+//! between accounts, so these use its user-defined ranges: message types starting with U, and tags from 5000.
 
 use super::{Format, Group, MessageRule};
 use crate::tags;
@@ -11,7 +11,7 @@ pub(super) const OPEN_ACCOUNT: MessageRule = MessageRule {
     ..MessageRule::plain(msg_type::OPEN_ACCOUNT_REQUEST, &[tags::LEDGER_REQ_ID, tags::LEDGER_ACCOUNT], &[])
 };
 
-/// A request to transfer money, to withhold it, or to send it to another cluster.
+/// A request for a transfer, a hold or a cross-cluster transfer.
 pub(super) const TRANSFER: MessageRule = MessageRule {
     ignored: &[&[tags::TRANSACT_TIME]],
     ..MessageRule::plain(
@@ -34,7 +34,7 @@ pub(super) const TRANSFER: MessageRule = MessageRule {
     )
 };
 
-/// A request to end a hold, or to post or void money for another cluster.
+/// A request to post or void a hold or a cross-cluster transfer.
 pub(super) const RESOLVE_HOLD: MessageRule = MessageRule {
     ignored: &[&[tags::TRANSACT_TIME]],
     ..MessageRule::plain(
@@ -109,7 +109,7 @@ pub(super) const LEDGER_REPORT: MessageRule = MessageRule::plain(
     ],
 );
 
-/// The format of a field of these messages.
+/// The format of a ledger field, or `None` for any other tag.
 pub(super) fn format(tag: u32) -> Option<Format> {
     Some(match tag {
         tags::LEDGER_REQ_ID

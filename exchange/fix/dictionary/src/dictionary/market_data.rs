@@ -1,7 +1,9 @@
-//! The requests of market data in both versions. A session checks only their form, so its driver checks them by these dictionaries.
+//! Dictionaries for market data requests in both FIX versions. A session checks only the structure of these
+//! messages, so the application must validate them against these dictionaries.
 //!
-//! The values of MarketDepth(264), MDUpdateType(265), AggregatedBook(266) and MDEntryType(269) are the driver's to check: the standard
-//! rejects them by a MarketDataRequestReject(Y), not by a session Reject(3).
+//! The application must also check the values of MarketDepth(264), MDUpdateType(265), AggregatedBook(266) and
+//! MDEntryType(269). For those, the standard requires a MarketDataRequestReject(Y) instead of a session
+//! Reject(3).
 
 use super::fix44::{ATTRIBUTES, EVENTS, LEGS, SECURITY_IDS, TRADING_SESSIONS, UNDERLYINGS};
 use super::{Dictionary, FIX42, FIX44, Group, MessageRule, fix42, fix44};
@@ -25,7 +27,8 @@ pub static FIX42_MARKET_DATA: Dictionary = Dictionary {
     ..FIX42
 };
 
-/// The fields after Symbol(55) in an entry of NoRelatedSym(146): those of the instrument, and TradingSessionID(336).
+/// The fields after Symbol(55) in an entry of NoRelatedSym(146): those of the instrument, and
+/// TradingSessionID(336).
 const RELATED_SYMBOL: [u32; fix42::INSTRUMENT.len() + 1] = {
     let mut tags = [336; fix42::INSTRUMENT.len() + 1];
     tags.split_at_mut(fix42::INSTRUMENT.len()).0.copy_from_slice(fix42::INSTRUMENT);

@@ -1,24 +1,27 @@
-//! A quick check of valid messages without repeating groups, which nearly all are: one pass with sets of tags that are computed by the
-//! compiler. It only says yes. The full check decides about every other message, and names its error.
+//! Fast-path validation for messages without repeating groups, which are the vast majority. It makes one pass
+//! over the fields, using tag bitsets built at compile time.
+//!
+//! It can only accept a message. Anything else falls back to the full check, which decides and reports the
+//! error.
 
 use super::{Dictionary, FIX42, FIX44, Format, HOPS, MessageRule, REQUIRED_HEADER};
 use crate::message::Message;
 use crate::tags;
 
-/// The standard's tags lie below this one.
+/// An upper bound on the standard tags of the supported FIX versions.
 const STANDARD_TAGS: u32 = 1024;
-/// The ledger's tags follow this one.
+/// The start of the user-defined range that holds the ledger's tags.
 const LEDGER_TAGS: u32 = 5000;
 const WORDS: usize = STANDARD_TAGS as usize / 64 + 1;
 
-/// A set of tags of the standard and of the ledger.
+/// A bitset that covers the standard tags and the ledger's tags.
 #[derive(Clone, Copy)]
 struct Tags([u64; WORDS]);
 
 impl Tags {
     const NONE: Self = Self([0; WORDS]);
 
-    /// The word and the bit of a tag, if it has a place.
+    /// The word index and bit mask for `tag`, or `None` if the set cannot represent it.
     #[inline(always)]
     const fn place(tag: u32) -> Option<(usize, u64)> {
         if tag < STANDARD_TAGS {
@@ -30,7 +33,7 @@ impl Tags {
         }
     }
 
-    /// Adds those of the tags that have a place. Returns whether all have one.
+    /// Adds the tags that the set can represent. Returns false if any was skipped.
     const fn add(&mut self, tags: &[u32]) -> bool {
         let (mut at, mut has_all) = (0, true);
         while at < tags.len() {
@@ -50,7 +53,8 @@ impl Tags {
     }
 }
 
-/// The fields of a message type outside of its groups, for header, body and trailer.
+/// The tags that a message type allows in its header, body and trailer, excluding repeating groups, and those
+/// that it requires.
 #[derive(Clone, Copy)]
 pub(super) struct PlainFields {
     parts: [Tags; 3],
@@ -63,7 +67,8 @@ static OF_FIX42: [PlainFields; FIX42.heard.len()] = PlainFields::of_all(FIX42.he
 static OF_FIX44: [PlainFields; FIX44.heard.len()] = PlainFields::of_all(FIX44.heard);
 
 impl PlainFields {
-    /// The fields of the rule in this place; `None` for a dictionary that is not one of ours.
+    /// Returns the precomputed tag sets for the dictionary's rule at index `rule`. Only `FIX42` and `FIX44`
+    /// have them.
     pub(super) fn find(dictionary: &Dictionary, rule: usize) -> Option<&'static Self> {
         if std::ptr::eq(dictionary, &FIX44) {
             OF_FIX44.get(rule)
@@ -123,7 +128,7 @@ impl PlainFields {
         (others.iter().fold(0, |all, word| all | word) == 0).then_some((self.parts[1].0[0], *required))
     }
 
-    /// Whether the message is valid and has only these fields.
+    /// Whether the message passes fast-path validation. False means that the full check must decide.
     pub(super) fn accept(&self, dictionary: &Dictionary, message: &Message<'_>) -> bool {
         let (mut seen, mut part) = (Tags::NONE, 0);
         for (tag, value) in message.fields() {
@@ -172,7 +177,7 @@ mod tests {
         }
     }
 
-    /// A valid message of this type, with up to two changes.
+    /// Generates a valid message of this type, then applies up to two random mutations.
     fn message(dictionary: &Dictionary, rule: &MessageRule, random: &mut SmallRng) -> String {
         let mut all = vec![8, 9, 35];
         all.extend(REQUIRED_HEADER.iter().chain(rule.required));
@@ -204,7 +209,7 @@ mod tests {
     fn what_is_accepted_passes_the_full_check_and_most_valid_messages_are() {
         let (mut random, mut table) = (SmallRng::seed_from_u64(1), FieldTable::new());
         for dictionary in [&FIX42, &FIX44] {
-            // A message that needs a group is never plain.
+            // Skip message types that require a repeating group, since they never take the fast path.
             let is_plain =
                 |rule: &MessageRule| rule.groups.iter().all(|group| !rule.required.contains(&group.count));
             for (at, rule) in dictionary.heard.iter().enumerate().filter(|(_, rule)| is_plain(rule)) {

@@ -1,4 +1,5 @@
-//! The messages about quotes. Account (1) is not in the standard's messages of FIX 4.2, and the tags from 2964 on are in no version's.
+//! Dictionary rules for quote messages. They extend the standard with Account (1) in FIX 4.2, and with the
+//! tags from 2964 upwards in both versions.
 
 use super::fix44::{
     EVENTS, FINANCING, LEGS, PARTIES, SECURITY_IDS, UNDERLYING, UNDERLYING_IDS, UNDERLYING_STIPULATIONS,
@@ -6,7 +7,7 @@ use super::fix44::{
 };
 use super::{Group, MessageRule, fix42, fix44};
 
-/// The tags of two lists in one.
+/// Concatenates two tag lists at compile time.
 macro_rules! joined {
     ($first:expr, $second:expr) => {{
         const FIRST: &[u32] = $first;

@@ -4,9 +4,9 @@
 //! gateway can therefore tell which events the client missed while it was disconnected or at another gateway.
 //! The gateway fetches those from the log, and holds back newer events until the gap is filled.
 //!
-//! The gateway periodically writes a delivery watermark ([`DeliveryMark`]) to the log. If it fails, the next
-//! gateway resumes from the last committed watermark. Reports after the watermark may already have been sent,
-//! so FIX clients receive them with PossResend (97).
+//! The gateway periodically writes a delivery watermark ([`DeliveryMark`]) to the log. If that gateway dies,
+//! the next one resumes from the last committed watermark. Reports after the watermark may already have been
+//! sent, so FIX clients receive them with PossResend (97).
 
 use archive::ReportRange;
 use wire::command::{MOST_UNMARKED, SessionMark};

@@ -1,6 +1,8 @@
-//! Notices at once that a sequencer's process has ended: its host closes the connection to it, and refuses the next one.
+//! Detects a sequencer's exit immediately, using an idle TCP connection. The process has exited if its host
+//! closes that connection and then refuses a new one.
 //!
-//! A host that is frozen or unreachable does neither, and a port that was never open says nothing. Both are left to the timeout.
+//! A frozen or unreachable host does neither, and a refusal from a port that was never open proves nothing.
+//! The heartbeat timeout covers those cases.
 
 use node::Clock;
 use std::io::{self, ErrorKind, Read, Write};
@@ -12,15 +14,17 @@ use wire::NodeId;
 
 /// Time between two attempts to connect.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// The time limit of an attempt, and the interval of the byte that reveals a connection which a restarted host has forgotten.
+/// The connect timeout, and also the interval between keepalive bytes. A keepalive exposes a half-open
+/// connection to a host that has rebooted.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// A listener that is being closed loses about one connection in a hundred without an answer. So an attempt that follows the end of a
-/// connection gets only this much longer than two round trips, and its first byte is sent as early.
+/// A listener that is closing silently drops about one connection attempt in a hundred. To notice that
+/// quickly, a reconnect times out after two round trips plus this margin, and the first keepalive byte is
+/// sent after this delay.
 const SHORT_WAIT: Duration = Duration::from_millis(5);
 
 type Wake = dyn Fn() + Send + Sync;
 
-/// A thread for each sequencer. They end soon after its drop.
+/// Runs one watcher thread per sequencer. The threads exit soon after this value is dropped.
 pub(crate) struct ExitWatch {
     exits: Receiver<NodeId>,
     _wake: Arc<Wake>,
@@ -56,7 +60,8 @@ struct Watcher {
 
 impl Watcher {
     fn run(&self) {
-        // A process that is ending may still accept a connection, and close that too. More in a row are of some other program.
+        // An exiting process may still accept a connection and then close it, so retry a few times at once. A
+        // longer run of short-lived connections means that another program owns the port.
         let mut closed_in_a_row = 0;
         let (clock, mut timeout) = (Clock::start(), PROBE_INTERVAL);
         while self.wake.strong_count() > 0 {
@@ -87,7 +92,8 @@ impl Watcher {
         }
     }
 
-    /// Returns whether the connection has lasted.
+    /// Blocks until the connection closes, sending keepalive bytes meanwhile. Returns whether it stayed open
+    /// for at least one full probe interval.
     fn wait_for_end(&self, mut connection: TcpStream) -> bool {
         let waits = |error: io::Error| matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted);
         let mut probes = 0_u64;

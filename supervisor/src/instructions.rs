@@ -30,15 +30,17 @@ impl InstructionVerifier {
         self.operators = operators;
     }
 
-    /// Takes the nonce of each grant in the control log, and returns the cluster's instance.
+    /// Call this with the nonce of each grant in the control log. Returns the cluster's instance id, which
+    /// the first grant determines.
     pub(crate) fn handle_grant(&mut self, nonce: u64) -> u64 {
         *self.instance.get_or_insert(instance_id(self.cluster, nonce))
     }
 
-    /// The instruction, if it is valid now and enough permitted operators signed it. Its command then names the second one.
+    /// Decodes the instruction, and checks that it is currently valid and signed by enough authorised
+    /// operators. If a second operator has signed a command, that approval is attached to it.
     ///
     /// # Errors
-    /// The instruction's id (0 if it cannot be decoded), and why it is refused.
+    /// The instruction's id (0 if it cannot be decoded) and the reason for rejecting it.
     pub fn verify(
         &self,
         now: Nanos,
@@ -65,7 +67,8 @@ impl InstructionVerifier {
         Ok(instruction)
     }
 
-    /// A proposal follows from the instruction inside it, which must lack nothing but its second operator.
+    /// Checks a proposal that awaits approval. It must be exactly the wrapper derived from the inner
+    /// instruction, and that instruction must be valid except for the missing second signature.
     fn check_proposal(
         &self,
         now: Nanos,
@@ -86,7 +89,7 @@ impl InstructionVerifier {
         signed: &SignedInstruction,
         instruction: &Instruction,
     ) -> Result<(), InstructionRefusal> {
-        // Earlier consoles sign for the name alone.
+        // Also accept the plain cluster id, which older consoles use instead of the instance id.
         if instruction.cluster != self.cluster && Some(instruction.cluster) != self.instance {
             return Err(InstructionRefusal::OtherCluster);
         }
@@ -135,7 +138,7 @@ mod tests {
         OperatorName::new(text.as_bytes()).expect("short")
     }
 
-    /// The same key for the same name in each test.
+    /// Derives a deterministic key pair from an operator's name.
     fn key(of: &str) -> Ed25519KeyPair {
         let mut seed = [7; 32];
         seed[..of.len()].copy_from_slice(of.as_bytes());

@@ -1,27 +1,30 @@
-//! The supervisors: they detect failed nodes, decide in a replicated log which nodes lead, and announce the
+//! The supervisors detect failed nodes, decide in a replicated log which nodes lead, and announce the
 //! decisions.
 //!
-//! [`cluster::Supervisor`] holds the rules and does no I/O, [`raft`] is the replicated log, and
-//! [`SupervisorNode`] joins the two over any transport and any [`cluster::ControlLog`].
+//! [`cluster::Supervisor`] contains the decision logic and does no I/O, [`raft`] implements the replicated
+//! *control log*, and [`SupervisorNode`] joins the two over any transport and any [`cluster::ControlLog`].
 //!
 //! # Invariants
 //!
 //! - Every decision is a compare-and-set in the control log: a record names the state that it expects, and
-//!   has no effect if another record came first. So all supervisors can propose, and all of them reach the
-//!   same state.
-//! - An operator's instruction is followed once, before it expires, and only with valid signatures of
-//!   operators who have the permission that it needs.
-//! - A leader that hears no majority of the loggers chooses no sequencer and no engine, and hands the lead to a supervisor that does.
-//! - Without a majority of the supervisors nothing is decided. Trading continues with the nodes that already
-//!   lead.
+//!   has no effect if another record came first. Proposals from any supervisor are therefore safe, and all
+//!   supervisors reach the same state.
+//! - An operator's instruction is executed at most once, before it expires, and only with valid signatures
+//!   from operators who have the required permission.
+//! - A Raft leader that is cut off from a majority of the loggers appoints no sequencer or engine, and
+//!   transfers leadership to a supervisor that is not cut off.
+//! - Without a majority of the supervisors, no decisions are made. Trading continues with the current
+//!   sequencer and engines.
 //!
 //! # Decisions
 //!
-//! - The leading supervisor and the leading sequencer avoid one host, whose death would add an election to the failover: epochs go to
-//!   other hosts, and the supervisor beside the sequencer is the last to stand for election. Neither is moved only for that, since a
-//!   needless epoch can fail too.
-//! - Where supervisors have the choice, the hot engine and the leading sequencer are in one process: an order takes one hop less, and
-//!   clients notice the death of one host of three, not of two. Neither is moved only for that.
+//! - The Raft leader and the leading sequencer preferably run on different hosts, because losing both would
+//!   add an election to the failover. Epochs are granted to other hosts, and the supervisor on the
+//!   sequencer's host is the last to stand for election. Neither role is moved for this reason alone, since
+//!   an unnecessary epoch change can itself fail.
+//! - The hot engine and the leading sequencer preferably share a process. That saves each order a network
+//!   hop, and clients notice the failure of only one of three hosts instead of two. Neither role is moved for
+//!   this reason alone.
 
 #![forbid(unsafe_code)]
 

@@ -15,11 +15,12 @@ use node::{Configuration, ControlGroup, Duty, NodeEntry, StatusPublisher, Stream
 use std::os::fd::RawFd;
 use wire::{Digest, Nanos, NodeId, Position, Seq};
 
-/// A leader that has heard no majority of the loggers for this long reports it. By then it has tried to hand the lead over.
+/// A Raft leader reports a problem once it has been cut off from a majority of the loggers for this long. By
+/// then it has already tried to transfer leadership.
 const DEAFNESS_REPORTED_AFTER: Nanos = Nanos(2 * Nanos::SECOND.0);
 
-/// The configured nodes. The engine that is configured as hot comes first, since the first one becomes the
-/// first hot engine.
+/// Lists the configured nodes by role. The engine configured as hot is sorted first, because the first engine
+/// in the roster is the preferred initial hot engine.
 #[must_use]
 pub fn roster(configuration: &Configuration) -> Roster {
     let ids = |role| -> Vec<NodeId> { configuration.nodes_of(role).map(|node| node.id).collect() };
@@ -33,7 +34,7 @@ pub fn roster(configuration: &Configuration) -> Roster {
     }
 }
 
-/// The sequencers on the host of this supervisor, unless every supervisor is there too.
+/// The sequencers on this supervisor's host. Empty if all supervisors share that host.
 fn local_sequencers(configuration: &Configuration, supervisor: &NodeEntry) -> Vec<NodeId> {
     let share_host = |one: &NodeEntry, other: &NodeEntry| configuration.share_host(one, other);
     let is_local = |sequencer: &&NodeEntry| {
@@ -43,7 +44,7 @@ fn local_sequencers(configuration: &Configuration, supervisor: &NodeEntry) -> Ve
     configuration.nodes_of(Role::Sequencer).filter(is_local).map(|sequencer| sequencer.id).collect()
 }
 
-/// Each sequencer that shares a process with an engine, and that engine.
+/// The (sequencer, engine) pairs that share a process.
 fn colocated(configuration: &Configuration) -> Vec<(NodeId, NodeId)> {
     let with_engines = |sequencer: &NodeEntry| {
         let (id, process) = (sequencer.id, configuration.process_name(sequencer).to_owned());
@@ -73,7 +74,7 @@ pub struct SupervisorPorts<T: Transport, L> {
     pub status_publisher: StatusPublisher<T::Socket>,
 }
 
-/// A supervisor.
+/// Connects a supervisor's decision logic to the control group and the control log.
 #[derive(Debug)]
 pub struct SupervisorNode<T: Transport, L> {
     ports: SupervisorPorts<T, L>,
@@ -88,7 +89,7 @@ pub struct SupervisorNode<T: Transport, L> {
 }
 
 impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
-    /// A supervisor that knows of no decisions yet; it reads earlier ones from its log.
+    /// Creates a supervisor with empty state. It recovers earlier decisions by replaying the control log.
     pub fn new(
         roster: Roster,
         timeouts: SupervisorTimeouts,
@@ -107,7 +108,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         }
     }
 
-    /// Takes from the configuration which nodes share hosts and processes. `own` is this supervisor's entry.
+    /// Reads from the configuration which nodes share hosts and processes. `own` is this supervisor's entry.
     pub fn set_placement(&mut self, configuration: &Configuration, own: &NodeEntry) {
         self.core.set_local_sequencers(local_sequencers(configuration, own));
         self.core.set_colocated(colocated(configuration));
@@ -115,7 +116,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         self.configured = voters.map(|node| node.id).collect();
     }
 
-    /// Replaces the operators whose instructions it follows.
+    /// Replaces the set of operators who are authorised to issue instructions.
     pub fn set_operators(&mut self, operators: std::sync::Arc<node::configuration::Operators>) {
         self.verifier.set_operators(operators);
     }
@@ -125,7 +126,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         self.core.set_restored_at(last);
     }
 
-    /// What keeps this supervisor from its work, in words for the operator.
+    /// A message for operators that describes this supervisor's current problem, if it has one.
     #[must_use]
     pub fn problem(&self) -> Option<&str> {
         self.problem.as_deref()
@@ -163,19 +164,19 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         })
     }
 
-    /// The rules and state by which it decides.
+    /// The supervisor's decision logic and state.
     #[must_use]
     pub fn core(&self) -> &Supervisor {
         &self.core
     }
 
-    /// The process of this sequencer has ended, as its host says.
+    /// Handles the exit of a sequencer's process, detected through its closed TCP connection.
     pub fn handle_exit(&mut self, sequencer: NodeId) {
         tracing::info!(%sequencer, "the process of this sequencer has ended: its connection is closed");
         self.core.handle_exit(sequencer);
     }
 
-    /// Whether a message of another node has arrived.
+    /// Whether an urgent control message is waiting to be read.
     #[must_use]
     pub fn has_message(&self) -> bool {
         self.ports.control.is_urgent()

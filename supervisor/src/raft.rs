@@ -1,46 +1,48 @@
-//! The control log: records that the supervisors replicate in one order with Raft. No method of [`RaftLog`]
-//! blocks, except `start` and `stop`.
+//! The control log: the supervisors' decisions, replicated with Raft. No method of [`RaftLog`] blocks, except
+//! `start` and `stop`.
 //!
 //! In each duty cycle a supervisor
 //!
 //! 1. reads [`RaftLog::is_leader`],
 //! 2. applies all records that [`RaftLog::poll_applied`] returns to its state machine,
-//! 3. calls [`RaftLog::propose`] only if the answer of step 1 was yes.
+//! 3. calls [`RaftLog::propose`] only if step 1 returned true.
 //!
-//! In this order a leader has always applied what its predecessors committed. `is_leader` can still be wrong
-//! for a moment: a proposal may be lost, arrive late or compete with another leader's. So only records that
-//! `poll_applied` returns count, and the state machine ignores a record whose expected state does not match.
+//! This order ensures that a leader has applied everything its predecessors committed before it proposes.
+//! `is_leader` can still be briefly stale, so a proposal may be lost, arrive late or race with another
+//! leader's. Only records returned by `poll_applied` therefore count, and the state machine ignores a record
+//! whose expected state does not match.
 //!
 //! openraft runs on its own thread with its own tokio runtime:
 //!
 //! | file | content |
 //! |---|---|
-//! | `config` | the configuration, and the errors of starting |
+//! | `config` | the configuration and error types |
 //! | `log` | [`RaftLog`], the interface for the duty cycle |
 //! | `runtime` | the thread: starts openraft, and delivers applied records in order |
 //! | `leadership` | the current leader and lease, and who should lead |
-//! | `membership` | begins a new log, and changes its voters |
-//! | `lineage` | tells the log of a restored cluster from earlier ones |
+//! | `membership` | bootstraps a new log, and changes its voters |
+//! | `lineage` | distinguishes a restored cluster's log from earlier ones |
 //! | `types` | openraft's types for this log: a record is opaque bytes |
-//! | `disk` | the redb file: identity, tables, detection of damage |
+//! | `disk` | the redb file: identity, tables, corruption checks |
 //! | `store` | openraft's log and vote in that file |
 //! | `state_machine` | the applied records in that file, and snapshots of them |
 //! | `connection`, `client`, `server` | the protocol between supervisors over TCP |
 //!
 //! # Storage
 //!
-//! Log entries and votes are synced before they are acknowledged. Applied records stay in the same file for
-//! ever, so that every start returns the whole history: about 100 bytes for each record, and a failover
-//! writes a few. openraft's log is truncated after every snapshot ([`RaftLogConfig::snapshot_after`]). A
-//! snapshot only stores an index; its records are read from the file when a supervisor needs them that was
-//! offline for longer than the log reaches back. A snapshot can hold 256 MiB of records, which is millions of
-//! failovers.
+//! Log entries and votes are synced before they are acknowledged. Applied records stay in the same file
+//! permanently, so that every start replays the whole history. A record takes about 100 bytes, and a failover
+//! writes only a few.
+//!
+//! openraft's log is compacted after every snapshot ([`RaftLogConfig::snapshot_after`]). A snapshot stores
+//! only an index. Its records are read from the file on demand, when a supervisor has fallen behind the
+//! compacted log. A snapshot can hold 256 MiB, which is millions of records.
 //!
 //! # A lost store
 //!
-//! A supervisor whose file was lost gets the records from the others again. But it no longer knows its votes
-//! and acknowledgements, so it counts as a failed supervisor until it has caught up, and no second one may
-//! fail meanwhile. Never delete the stores of a majority.
+//! A supervisor that has lost its file receives the records from the others again. However, it no longer
+//! knows what it voted for or acknowledged. It therefore counts as failed until it has caught up, and no
+//! second supervisor may fail in the meantime. Never delete the stores of a majority.
 
 mod client;
 mod config;

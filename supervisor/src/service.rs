@@ -1,4 +1,4 @@
-//! The supervisor as a service of its process: one thread runs the duty cycle, another one runs Raft.
+//! Runs the supervisor in a real process: one thread runs the duty cycle, and another runs Raft.
 
 use crate::exit_watch::ExitWatch;
 use crate::raft::{RaftLog, RaftLogConfig, Timing};
@@ -28,7 +28,7 @@ const SHUT_OUT: &str = "a restore lies between this supervisor's data and anothe
 /// Runs a supervisor in this thread until its process is asked to stop.
 ///
 /// # Errors
-/// It cannot start, or go on.
+/// The supervisor failed to start, or hit a fatal error.
 pub fn run(started: &Started) -> anyhow::Result<()> {
     ::node::serve(open(started)?, started)
 }
@@ -51,9 +51,9 @@ struct SupervisorService {
     operators: LiveOperators,
     /// The last reported problem.
     problem: Option<String>,
-    /// Another thread has something new for the node.
+    /// Set by the Raft thread or an exit watcher when it has new input for the duty cycle.
     has_news: Arc<AtomicBool>,
-    /// When the node has work though nothing has come.
+    /// The node's next timer deadline.
     due: Nanos,
 }
 
@@ -87,7 +87,8 @@ impl SupervisorService {
             node: node.id,
             peers: configuration
                 .nodes_of(Role::Supervisor)
-                // It listens at its own address.
+                // This supervisor's own entry is the address to listen on. The others are addresses to
+                // connect to.
                 .map(|peer| {
                     (
                         peer.id,
@@ -156,12 +157,12 @@ impl SupervisorService {
 
 impl Duty for SupervisorService {
     fn on_start(&mut self, idle: &Idle) {
-        // There is one duty cycle, so this is the only call.
+        // Setting the waker cannot fail, because there is only one duty cycle and it starts once.
         let _ = self.waker.set(idle.waker());
     }
 
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        // Clients wait for the nodes that share this thread, and not for the supervisor.
+        // Return early when idle, so as not to delay latency-critical nodes that share this thread.
         if now < self.due && !self.node.has_message() && !self.has_news.load(Ordering::Relaxed) {
             return Ok(0);
         }
@@ -172,7 +173,8 @@ impl Duty for SupervisorService {
         self.node.set_operators(self.operators.current());
         self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));
         self.node.set_restored_at(self.node.log().lineage().map(|lineage| lineage.restored.seq.next()));
-        // A supervisor that leads before this cycle has applied all records of earlier leaders after it.
+        // Read `is_leader` before the cycle. If it is true, the cycle is guaranteed to apply all records of
+        // earlier leaders, so the list of removed nodes below is complete.
         let leads = self.node.log().is_leader();
         let work = self.node.do_work(now)?;
         let (log, core) = (self.node.log(), self.node.core());

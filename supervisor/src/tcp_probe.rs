@@ -1,4 +1,5 @@
-//! Connects to the other hosts now and then, so that `lockstep status --network` can show TCP beside UDP.
+//! Periodically connects to the other hosts, so that `lockstep status --network` can show TCP reachability
+//! alongside UDP.
 
 use cluster::Role;
 use node::{Clock, Configuration, NodeEntry, TcpLink, health};
@@ -10,13 +11,14 @@ use std::time::Duration;
 const INTERVAL: Duration = Duration::from_secs(2);
 const TIMEOUT: Duration = Duration::from_millis(900);
 
-/// A thread that ends soon after the drop.
+/// A handle to the probing thread, which exits soon after the handle is dropped.
 pub(crate) struct TcpProbe {
     _stop: Sender<()>,
 }
 
 impl TcpProbe {
-    /// Probes the hosts of the other supervisors and of the loggers: other nodes need not listen on TCP.
+    /// Starts probing the other supervisors and the loggers. Other roles are skipped because they may not
+    /// listen on TCP.
     pub(crate) fn start(configuration: &Configuration, own: &NodeEntry, clock: Clock) -> io::Result<Self> {
         let listens =
             |node: &&NodeEntry| node.id != own.id && matches!(node.role, Role::Supervisor | Role::Logger);

@@ -24,10 +24,10 @@ use tokio::time::{Instant, timeout};
 /// The pause before connecting again to a supervisor that refused this one.
 const REFUSED_PAUSE: Duration = Duration::from_secs(1);
 
-/// A request gets the time limit once more for each so many bytes.
+/// A request's timeout grows by one base timeout for each block of this many bytes.
 const SLOWEST_BYTES_PER_LIMIT: usize = 256 << 10;
 
-/// Another supervisor; all connections to it share this.
+/// The state of another supervisor that all connections to it share.
 struct Peer {
     address: SocketAddr,
     /// The result of the last attempt, so that only changes are logged.
@@ -40,10 +40,10 @@ pub(super) struct Peers {
     pub(super) key: Option<Key>,
     pub(super) node: u64,
     pub(super) lineage: OwnLineage,
-    /// Whether a supervisor of another lineage was met.
+    /// Whether a request was rejected, in either direction, because a restore separates the two control logs.
     pub(super) has_met_other_lineage: AtomicBool,
     pause: Duration,
-    /// The time limit of a request, with the connection that it may have to open.
+    /// The base timeout for a request, including the time to connect.
     pub(super) limit: Duration,
     by_id: BTreeMap<u64, Peer>,
 }
@@ -70,7 +70,7 @@ impl Peers {
         self.by_id.keys().copied()
     }
 
-    /// Checks the hello of another supervisor.
+    /// Validates a peer's `Hello`: protocol version, cluster, target and sender.
     pub(super) fn admit(&self, hello: Hello) -> Result<(), Refusal> {
         if hello.protocol != PROTOCOL {
             return Err(Refusal::Protocol { theirs: hello.protocol, ours: PROTOCOL });
@@ -122,8 +122,9 @@ pub(super) struct Client {
     target: u64,
     /// The idle connection. A request takes it and puts it back after the reply.
     connection: Option<Connection>,
-    /// A request without a reply yet, and its task. openraft waits for one heartbeat interval only, which between distant hosts is
-    /// less than a new connection takes. So the task outlives that wait, and the next attempt gets its connection or its reply.
+    /// The in-flight request and the task that sends it. openraft waits for only one heartbeat interval,
+    /// which is too short to connect to a distant host. The task therefore outlives that wait, and the next
+    /// attempt reuses its connection or its reply.
     pending: Option<(Vec<u8>, JoinHandle<Exchanged>)>,
     refused_until: Option<Instant>,
 }
@@ -136,7 +137,7 @@ impl Client {
         Self { peers, target, connection: None, pending: None, refused_until: None }
     }
 
-    /// Whether the supervisor has no log; `None` without an answer.
+    /// Asks whether the peer has no log yet. Returns `None` if it does not respond.
     pub(super) async fn is_empty(&mut self) -> Option<bool> {
         match self.call(&Request::IsEmpty, self.peers.limit).await {
             Ok(Reply::IsEmpty(is_empty)) => Some(is_empty),
@@ -144,7 +145,8 @@ impl Client {
         }
     }
 
-    /// What the supervisor says of its log; `None` without an answer, as from an earlier release.
+    /// Asks for the peer's lineage and whether its log is empty. Returns `None` if it does not respond, as is
+    /// the case with older releases.
     pub(super) async fn log(&mut self) -> Option<PeerLog> {
         match timeout(self.peers.limit, self.exchange(&Request::Lineage(self.peers.lineage.get()))).await {
             Ok(Ok(Reply::Lineage(log))) => Some(log),
@@ -152,7 +154,7 @@ impl Client {
         }
     }
 
-    /// Asks the supervisor to take the lead. True if it has started an election.
+    /// Asks the peer to take over as Raft leader. Returns whether it started an election.
     pub(super) async fn offer_lead(&mut self) -> bool {
         matches!(self.call(&Request::TakeLead, self.peers.limit).await, Ok(Reply::TakeLead(true)))
     }
@@ -194,7 +196,8 @@ impl Client {
                     exchange(Arc::clone(&self.peers), self.target, self.connection.take(), bytes.clone());
                 (bytes.clone(), tokio::spawn(exchange))
             });
-            // The reply to an equal request of a moment ago is as good as a late one. Any other only frees the connection.
+            // If the in-flight request is identical to this one, use its reply, which is equivalent to a
+            // delayed one. Otherwise wait for it only to get the connection back.
             let is_own = *sent == bytes;
             let exchanged = task.await.unwrap_or_else(|error| Err(io::Error::other(error).into()));
             self.pending = None;
@@ -232,7 +235,8 @@ impl Client {
 async fn exchange(peers: Arc<Peers>, target: u64, idle: Option<Connection>, request: Vec<u8>) -> Exchanged {
     let address = peers.by_id.get(&target).ok_or(CallError::NoAddress(target))?.address;
     let exchange = async {
-        // If the connection was closed meanwhile, the request is sent again on a new one: Raft allows duplicates.
+        // If the connection was closed meanwhile, the request is sent again on a new one: Raft allows
+        // duplicates.
         if let Some(connection) = idle
             && let Ok(exchanged) = send_and_receive(connection, &request).await
         {
@@ -250,7 +254,7 @@ async fn exchange(peers: Arc<Peers>, target: u64, idle: Option<Connection>, requ
             refused => Ok(refused),
         }
     };
-    // A snapshot's chunk is the only long request.
+    // Scale the timeout with the request's size. In practice only snapshot chunks are large enough to matter.
     let limit = peers.limit * (1 + (request.len() / SLOWEST_BYTES_PER_LIMIT) as u32);
     Ok(timeout(limit, exchange).await.map_err(|_| CallError::Late(limit))?.map_err(explain_early_close)?)
 }

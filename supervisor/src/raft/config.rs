@@ -14,9 +14,10 @@ use wire::NodeId;
 pub struct Timing {
     /// The interval of heartbeats.
     pub heartbeat: Duration,
-    /// At least three heartbeats, and four round trips: a vote needs a new connection.
+    /// The minimum election timeout. It must cover three heartbeats, and also four round trips, because a
+    /// vote request opens a new connection.
     pub election_min: Duration,
-    /// Above `election_min`. A larger distance between the two makes split votes rarer.
+    /// The maximum election timeout, which must exceed `election_min`. A wider range makes split votes rarer.
     pub election_max: Duration,
 }
 
@@ -39,8 +40,8 @@ pub struct RaftLogConfig {
     pub key: Option<Key>,
     /// The id of this supervisor.
     pub node: NodeId,
-    /// All supervisors including this one, with their listening addresses. Those that do not vote yet are added to
-    /// the voters.
+    /// All supervisors including this one, with their listening addresses. Those that do not vote yet are
+    /// added to the voters.
     pub peers: BTreeMap<NodeId, SocketAddr>,
     /// The directory of the store. It is created if it is missing.
     pub directory: PathBuf,
@@ -54,10 +55,10 @@ impl RaftLogConfig {
     /// The default of `snapshot_after`.
     pub const SNAPSHOT_AFTER: u64 = 5_000;
 
-    /// openraft's configuration and the address to listen at.
+    /// Validates the settings, and returns openraft's configuration and the address to listen on.
     ///
     /// # Errors
-    /// Values that contradict each other.
+    /// A value is out of range or inconsistent with another.
     pub(super) fn check(&self) -> Result<(openraft::Config, SocketAddr), RaftLogError> {
         let refused = |reason: String| Err(RaftLogError::Config(reason));
         let Some(&address) = self.peers.get(&self.node) else {
@@ -100,7 +101,7 @@ impl RaftLogConfig {
     }
 }
 
-/// Why the control log cannot start or go on.
+/// Why the control log cannot start or continue.
 #[derive(Debug, thiserror::Error)]
 pub enum RaftLogError {
     /// The configuration is invalid.
@@ -141,9 +142,9 @@ pub enum RaftLogError {
     Foreign {
         /// The store.
         path: PathBuf,
-        /// The cluster of the store.
+        /// The cluster id recorded in the store.
         found_cluster: u64,
-        /// The supervisor of the store.
+        /// The supervisor id recorded in the store.
         found_node: u64,
         /// The configured cluster.
         cluster: u64,
@@ -179,7 +180,7 @@ pub enum RaftLogError {
         /// The error of decoding it.
         reason: String,
     },
-    /// Raft has stopped, in most cases since the disk failed.
+    /// Raft has stopped, usually because of a disk failure.
     #[error("the supervisors' log has stopped: {0}")]
     Stopped(String),
 }

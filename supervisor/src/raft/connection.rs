@@ -60,17 +60,21 @@ pub(super) enum Refusal {
     Lineage,
 }
 
-/// The frames after the hello. The next one is sent after the reply to the last one.
+/// A request that follows the `Hello`. The sender normally waits for each reply before it sends the next
+/// request.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Request {
     Append(AppendEntriesRequest<Types>),
     Vote(VoteRequest<u64>),
     Install(InstallSnapshotRequest<Types>),
-    /// Whether the supervisor has no log. One of an earlier release closes the connection.
+    /// Asks whether the receiver has no log yet. Older releases do not know this request and close the
+    /// connection.
     IsEmpty,
-    /// The sender's lineage, which holds for the later requests of this connection. Without this request it has none.
+    /// Declares the sender's lineage for the rest of this connection. A sender that omits this is treated as
+    /// having no lineage.
     Lineage(Option<Lineage>),
-    /// From a leader that hears no majority of the loggers: start an election if you do.
+    /// Sent by a leader that is cut off from a majority of the loggers. The receiver starts an election if it
+    /// can reach a majority itself.
     TakeLead,
 }
 
@@ -174,7 +178,7 @@ impl Connection {
     }
 }
 
-/// The frame of a message: its length and its bytes.
+/// Encodes a message with its length prefix.
 pub(super) fn encode_frame<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
     let message = encode_within::<MAX_FRAME_LEN, T>(message)
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
@@ -185,7 +189,7 @@ pub(super) fn encode_frame<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// The length at the start of a frame, checked before memory is allocated for it.
+/// Parses a frame's length prefix, and rejects an oversized one before any memory is allocated.
 fn frame_len(head: [u8; 4]) -> io::Result<usize> {
     let length = u32::from_le_bytes(head) as usize;
     if length > MAX_FRAME_LEN {

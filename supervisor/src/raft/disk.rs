@@ -91,8 +91,8 @@ impl Disk {
         if !path.try_exists().map_err(io_error(&path))? {
             create(directory, &path, cluster, node)?;
         }
-        // The check reads the whole file, which is small. So damage is found at the start and not when the
-        // data is needed.
+        // Check integrity on open, so that corruption is found at startup instead of when the data is needed.
+        // This reads the whole file, but the file is small.
         let database = builder().set_check_integrity_on_open(true).open(&path).map_err(open_error(&path))?;
         let disk = Self { database: Arc::new(database) };
         let damaged =
@@ -159,8 +159,7 @@ fn builder() -> redb::Builder {
     builder
 }
 
-/// Creates an empty store. It gets its final name when it is complete, so a file with that name is never half
-/// written.
+/// Creates an empty store atomically, by building it under a temporary name and then renaming it.
 fn create(directory: &Path, path: &Path, cluster: u64, node: u64) -> Result<(), RaftLogError> {
     let io_error = |source| RaftLogError::Io { path: path.to_path_buf(), source };
     let temporary: PathBuf = path.with_extension("unborn");

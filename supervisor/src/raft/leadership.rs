@@ -1,5 +1,5 @@
-//! The current leader and this supervisor's lease, copied from openraft's metrics so that the duty cycle can
-//! read them without waiting; and which supervisor should lead.
+//! Mirrors the Raft leader and this supervisor's lease from openraft's metrics, so that the duty cycle can
+//! read them without blocking. Also steers elections away from supervisors that would make poor leaders.
 
 use super::client::{Client, Peers};
 use super::config::Timing;
@@ -14,29 +14,30 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use wire::NodeId;
 
-/// Written by tasks of the runtime, read by the duty cycle.
+/// The leadership state shared between Raft's tasks and the duty cycle.
 pub(super) struct LeadershipView {
     clock: Clock,
     term: AtomicU64,
-    /// 0 if there is no known leader.
+    /// The Raft leader's node id, or 0 if it is unknown.
     leader: AtomicU64,
-    /// The end of this supervisor's lease as leader, in nanoseconds of the clock; 0 if it is not the leader.
+    /// When this supervisor's leader lease expires, in nanoseconds on `clock`; 0 if it is not the leader.
     lease_until: AtomicU64,
     /// `is_leader` stays false until the records up to this index are delivered.
     barrier: AtomicU64,
     /// The duty cycle's queue has received all records up to this index.
     delivered: AtomicU64,
-    /// The time of the last request of a leader, in nanoseconds of the clock.
+    /// When the last AppendEntries request arrived, in nanoseconds on `clock`.
     appended_at: AtomicU64,
-    /// Set by the duty cycle: other supervisors are to be candidates first.
+    /// Whether to let the other supervisors stand for election first. Set by the duty cycle.
     defers_candidacy: AtomicBool,
-    /// Set by the duty cycle: a [`Hearing`].
+    /// Whether a majority of the loggers is reachable, as an encoded [`Hearing`]. Set by the duty cycle.
     hearing: AtomicU8,
-    /// Whether this process has been the leader, or has received a request of one.
+    /// Whether this process has ever been the leader or received an AppendEntries request.
     has_met_leader: AtomicBool,
     is_voter: AtomicBool,
     voters: Mutex<Vec<NodeId>>,
-    /// Set by the duty cycle: the supervisors that operators have removed; `None` while it may not know all of them.
+    /// The supervisors that operators have removed, or `None` while the list may be incomplete. Set by the
+    /// duty cycle.
     removed: Mutex<Option<BTreeSet<NodeId>>>,
     failed: AtomicBool,
     failure: Mutex<Option<String>>,
@@ -92,7 +93,7 @@ impl LeadershipView {
         self.failure.lock().ok().and_then(|failure| failure.clone())
     }
 
-    /// Keeps the first failure, since later ones follow from it.
+    /// Marks Raft as failed. Only the first reason is kept, because later ones are consequences of it.
     pub(super) fn fail(&self, reason: String) {
         if let Ok(mut failure) = self.failure.lock()
             && failure.is_none()
@@ -107,7 +108,7 @@ impl LeadershipView {
         self.delivered.store(index, Ordering::Release);
     }
 
-    /// A leader has sent entries or a heartbeat.
+    /// Records contact with a leader, which restarts the delay for a deferred candidacy.
     pub(super) fn handle_append(&self) {
         self.appended_at.store(self.clock.now().0, Ordering::Release);
         self.has_met_leader.store(true, Ordering::Release);
@@ -129,7 +130,8 @@ impl LeadershipView {
         self.hearing.store(hearing as u8, Ordering::Release);
     }
 
-    /// No holder of this lock or the next one does more than copy a few numbers.
+    /// Locks the list of voters. This lock and the one in `removed` are held only to copy a few ids, so
+    /// neither blocks for long.
     pub(super) fn voters(&self) -> MutexGuard<'_, Vec<NodeId>> {
         self.voters.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -143,14 +145,17 @@ impl LeadershipView {
     }
 }
 
-/// Keeps a supervisor that defers its candidacy from starting an election, until the others have had their time.
+/// Suppresses elections on a supervisor that defers its candidacy, until the others have had time to elect a
+/// leader.
 pub(super) async fn control_candidacy(raft: Raft, view: Arc<LeadershipView>, timing: Timing) {
-    // The others wait for the end of the lease and then for their election timeout.
+    // Defer for longer than the others need: they wait for the leader's lease to expire, and then for their
+    // election timeout.
     let deferral = 2 * timing.election_max + timing.election_min;
     loop {
         let silence = view.clock.now().0.saturating_sub(view.appended_at.load(Ordering::Acquire));
         let turns = match view.hearing() {
-            // A deaf supervisor is the last resort. Before any leader, all may be deaf since no logger runs yet.
+            // A supervisor that is cut off from the loggers stands last. This applies only once there has
+            // been a leader, because at startup the loggers may simply not be running yet.
             Hearing::Minority if view.has_met_leader() => 2,
             _ => u32::from(view.defers_candidacy.load(Ordering::Acquire)),
         };
@@ -159,8 +164,9 @@ pub(super) async fn control_candidacy(raft: Raft, view: Arc<LeadershipView>, tim
     }
 }
 
-/// While this supervisor leads and hears no majority of the loggers, offers the lead to the others. It keeps the lead if none of them
-/// hears more, since it must then carry out an operator's recovery.
+/// Offers leadership to the other supervisors while this one leads but is cut off from a majority of the
+/// loggers. If none of them can reach a majority either, it stays leader, so that it can carry out an
+/// operator's recovery.
 pub(super) async fn hand_over_while_deaf(peers: Arc<Peers>, view: Arc<LeadershipView>, timing: Timing) {
     loop {
         tokio::time::sleep(timing.heartbeat).await;
@@ -171,8 +177,9 @@ pub(super) async fn hand_over_while_deaf(peers: Arc<Peers>, view: Arc<Leadership
         for other in others.into_iter().filter(|other| u64::from(other.0) != peers.node) {
             if Client::new(Arc::clone(&peers), other.0.into()).offer_lead().await {
                 tracing::warn!(supervisor = %other, "this supervisor hears no majority of the loggers, so another one takes the lead");
-                // It defers its candidacy as its followers do. Each process draws its election timeout only once, so a deaf one that
-                // won the lead back would do so every time.
+                // Restart this supervisor's deferral, as if it were a follower. Each process draws its
+                // election timeout only once, so if this one won leadership back once, it would do so every
+                // time.
                 view.handle_append();
                 tokio::time::sleep(timing.election_max).await;
                 break;
@@ -231,14 +238,15 @@ pub(super) async fn update_view(raft: Raft, view: Arc<LeadershipView>, lease: Du
         let lease_left = view.lease_until.load(Ordering::Acquire).saturating_sub(view.clock.now().0);
         let changed = tokio::select! {
             changed = metrics.changed() => changed,
-            // The end of the lease is a change, too, but not one of the metrics.
+            // Also wake the duty cycle when the lease expires, which does not change the metrics.
             () = tokio::time::sleep(Duration::from_nanos(lease_left)), if lease_left > 0 => {
                 wake();
                 metrics.changed().await
             }
         };
         if changed.is_err() {
-            // After an orderly stop the metrics have a last state, which returns above.
+            // The channel closed without a final state. An orderly stop publishes one and returns above, so
+            // Raft must have panicked.
             view.lease_until.store(0, Ordering::Release);
             view.fail("Raft ended unexpectedly; its panic message is further up in this log".into());
             wake();

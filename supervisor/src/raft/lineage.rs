@@ -1,7 +1,9 @@
-//! Tells the control log of a restored cluster from all earlier ones, so that a host that missed the restore is shut out.
+//! A *lineage* distinguishes the control log of a restored cluster from all earlier control logs, so that a
+//! host that missed the restore is fenced out. A cluster that was never restored has no lineage.
 //!
-//! A restore gives the supervisor of each host a lineage of its own, with the same restored history. Those with empty logs then agree on
-//! the lowest one, and its founder begins the log once a majority has it. A cluster that was never restored has none.
+//! A restore runs on each host separately, so each supervisor starts with its own lineage for the same
+//! restored position. Supervisors with empty logs converge on the lowest one. That lineage's founder
+//! bootstraps the log once a majority has adopted it.
 
 use super::config::RaftLogError;
 pub(super) use backup::Lineage;
@@ -35,7 +37,8 @@ impl OwnLineage {
         *self.lock()
     }
 
-    /// Takes over another supervisor's lineage. That is on the disk before any of its entries.
+    /// Adopts another supervisor's lineage. It is persisted first, so it is on disk before any log entry of
+    /// that lineage.
     pub(super) fn adopt(&self, lineage: Lineage) {
         match lineage.write(&self.directory) {
             Ok(()) => *self.lock() = Some(lineage),
@@ -44,22 +47,23 @@ impl OwnLineage {
     }
 }
 
-/// What another supervisor says of its log.
+/// A peer's report of its lineage and whether its control log is empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct PeerLog {
     pub(super) lineage: Option<Lineage>,
     pub(super) is_empty: bool,
 }
 
-/// The lineage that a supervisor with an empty log takes, and whether a majority of all `count` supervisors has it then. `peers` are
-/// those that have answered.
+/// Chooses the lineage for a supervisor with an empty log. Also returns whether a majority of all `count`
+/// supervisors will have it once this one adopts it. `peers` holds the responses received.
 pub(super) fn choose(own: Option<Lineage>, peers: &[PeerLog], count: usize) -> Option<(Lineage, bool)> {
     let fits = |lineage: &Lineage| own.is_none_or(|own| own.restored == lineage.restored);
     let among_peers = |lineage: &Lineage| peers.iter().filter(|peer| peer.lineage == Some(*lineage)).count();
     let has_majority =
         |lineage: &Lineage| among_peers(lineage) + usize::from(own == Some(*lineage)) > count / 2;
     let all = peers.iter().filter_map(|peer| peer.lineage).chain(own);
-    // A log in use counts only with a majority: a single one may be of a host that this restore has missed.
+    // Adopt the lineage of a non-empty log only if a majority has it. A lone one may belong to a host that
+    // missed this restore.
     let unused = peers.iter().filter(|peer| peer.is_empty).filter_map(|peer| peer.lineage).chain(own);
     let agreed = all.filter(fits).find(has_majority);
     let chosen =

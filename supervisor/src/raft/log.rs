@@ -1,4 +1,4 @@
-//! The interface of the control log for the duty cycle. Only `start` and `stop` wait.
+//! The duty cycle's interface to the control log. Only `start` and `stop` block.
 
 use super::client::Peers;
 use super::config::{RaftLogConfig, RaftLogError};
@@ -59,8 +59,8 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
     ///
     /// # Errors
     ///
-    /// An invalid configuration; a store that is damaged, in use or of another supervisor; an address that is
-    /// in use.
+    /// The configuration is invalid, the address is in use, or the store is corrupt, locked, or belongs to
+    /// another supervisor.
     pub fn start(config: RaftLogConfig, wake: Wake) -> Result<Self, RaftLogError> {
         let (raft, address) = config.check()?;
         let node = config.node;
@@ -125,8 +125,8 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
         }
     }
 
-    /// The next committed record and its index. After a start it begins with the first record ever, and
-    /// returns each one once, in order. Indexes increase, with gaps.
+    /// The next committed record and its index. After every start, the whole history is replayed from the
+    /// first record, each exactly once and in order. Indexes increase but can have gaps.
     pub fn poll_applied(&mut self) -> Option<(u64, R)> {
         self.applied.try_recv().ok().map(|Applied { index, record }| (index, record))
     }
@@ -141,36 +141,37 @@ impl<R> RaftLog<R> {
         self.view.is_leader()
     }
 
-    /// Whether this supervisor lets the others try first when the leader has failed. It still votes, and becomes a candidate if they do
-    /// not succeed.
+    /// Sets whether this supervisor lets the others stand for election first when the leader fails. It still
+    /// votes, and becomes a candidate if they do not succeed.
     pub fn defer_candidacy(&self, defers: bool) {
         self.view.defer_candidacy(defers);
     }
 
-    /// Says what this supervisor hears. See [`cluster::ControlLog::set_hearing`].
+    /// Reports whether a majority of the loggers is reachable. See [`cluster::ControlLog::set_hearing`].
     pub fn set_hearing(&self, hearing: Hearing) {
         self.view.set_hearing(hearing);
     }
 
-    /// Names the supervisors that operators have removed, or `None` while records may be missing. Only a leader that knows them changes
-    /// the voters.
+    /// Sets the supervisors that operators have removed. Pass `None` while some records may not have been
+    /// applied yet; the leader makes no membership changes until it has the full list.
     pub fn set_removed(&self, removed: Option<&BTreeSet<NodeId>>) {
         *self.view.removed() = removed.cloned();
     }
 
-    /// The supervisors that vote. During a change these are the old and the new ones.
+    /// The voting supervisors. During joint consensus, this is the union of the old and new voters.
     #[must_use]
     pub fn voters(&self) -> Vec<NodeId> {
         self.view.voters().clone()
     }
 
-    /// The origin of this log, if it began with a restore.
+    /// Identifies the restore from which this control log started, if any.
     #[must_use]
     pub fn lineage(&self) -> Option<Lineage> {
         self.peers.lineage.get()
     }
 
-    /// Whether this supervisor has met no leader, but a supervisor of another lineage.
+    /// Whether a restore appears to have fenced out this supervisor: it has seen no leader, but has seen a
+    /// peer with a different lineage.
     #[must_use]
     pub fn is_shut_out(&self) -> bool {
         !self.view.has_met_leader() && self.peers.has_met_other_lineage.load(Ordering::Relaxed)
@@ -194,13 +195,14 @@ impl<R> RaftLog<R> {
         self.view.term()
     }
 
-    /// Why Raft has stopped on this supervisor, if it has. Only a restart of the process helps.
+    /// The fatal error that stopped Raft on this supervisor, if any. Recovery requires restarting the
+    /// process.
     #[must_use]
     pub fn failure(&self) -> Option<RaftLogError> {
         self.view.failure().map(RaftLogError::Stopped)
     }
 
-    /// The number of proposals dropped since this supervisor was not the leader, the queue was full or the
+    /// The number of proposals dropped because this supervisor was not the leader, the queue was full or the
     /// record was too long.
     #[must_use]
     pub fn dropped_proposals(&self) -> u64 {
@@ -244,7 +246,8 @@ impl cluster::ControlLog for RaftLog<cluster::ControlRecord> {
     }
 
     fn poll_applied(&mut self) -> Option<cluster::ControlRecord> {
-        // A supervisor announces what its records say, and these may be from before a restore.
+        // Hold back all records until there has been contact with a leader. They may predate a restore, and
+        // the supervisor would announce them as current decisions.
         self.view.has_met_leader().then(|| Self::poll_applied(self))?.map(|(_, record)| record)
     }
 
@@ -253,7 +256,8 @@ impl cluster::ControlLog for RaftLog<cluster::ControlRecord> {
     }
 
     fn knows_leader(&self) -> bool {
-        // A leader without contact to a majority does not count. A new supervisor is not ready before it votes.
+        // Do not count this supervisor as the leader once its lease has expired. Also require it to be a
+        // voter, so that a new supervisor does not report ready while it is a learner.
         self.is_voter()
             && self.view.has_met_leader()
             && self.leader().is_some_and(|leader| leader != self.node || self.is_leader())

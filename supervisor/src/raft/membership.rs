@@ -1,5 +1,5 @@
-//! Which supervisors vote: those that have founded the log and those that the configuration has added since, unless an operator
-//! has removed them.
+//! Bootstraps the control log and manages its Raft membership. The voters are the founding supervisors and
+//! any added to the configuration since, minus those that an operator has removed.
 
 use super::client::{Client, Peers};
 use super::config::Timing;
@@ -10,17 +10,19 @@ use openraft::{ChangeMembers, EmptyNode, RaftMetrics, ServerState};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A new supervisor has caught up if it lacks at most so many entries.
+/// A supervisor counts as caught up when it is at most this many entries behind.
 const MAX_LAG: u64 = 100;
 
-/// Whether this supervisor has no entry of any log.
+/// Whether this supervisor's Raft log is still uninitialised.
 pub(super) async fn is_empty(raft: &Raft) -> bool {
     let last = raft.with_raft_state(|state| state.membership_state.effective().log_id().is_none());
     last.await.unwrap_or(false)
 }
 
-/// Begins a new log if all configured supervisors say that they have none. A majority is not enough: those that are added to a running
-/// cluster can be one, and would begin a second log. After a restore it is enough, since the lineage shuts out every other log.
+/// Bootstraps a new log once all configured supervisors report that they have none.
+///
+/// A majority is not enough: supervisors newly added to a running cluster could form one, and would start a
+/// second log. After a restore a majority does suffice, because the lineage fences out every other log.
 pub(super) async fn found(raft: Raft, peers: Arc<Peers>, timing: Timing) {
     let others = peers.ids().filter(|id| *id != peers.node);
     let mut others: Vec<_> = others.map(|id| Client::new(Arc::clone(&peers), id)).collect();
@@ -48,7 +50,8 @@ pub(super) async fn found(raft: Raft, peers: Arc<Peers>, timing: Timing) {
             }
         };
         if may_begin {
-            // It is refused if this supervisor has voted meanwhile: then another one has begun the log.
+            // Ignore the error. Initialisation fails if this supervisor has voted in the meantime, which
+            // means that another one has bootstrapped the log.
             let _ = raft.initialize(peers.ids().collect::<BTreeSet<_>>()).await;
         } else if !std::mem::replace(&mut has_logged, true) {
             tracing::info!(
@@ -59,8 +62,9 @@ pub(super) async fn found(raft: Raft, peers: Arc<Peers>, timing: Timing) {
     }
 }
 
-/// While this supervisor leads, it sends the log to configured supervisors that do not vote, and makes them voters once all of them
-/// have caught up. It removes only those that an operator has removed, since its configuration may be the older one.
+/// While this supervisor leads, adds newly configured supervisors as learners and promotes them once all have
+/// caught up. A voter is removed only on an operator's instruction, never for being absent from the local
+/// configuration, which may be out of date.
 pub(super) async fn change_voters(raft: Raft, peers: Arc<Peers>, view: Arc<LeadershipView>, timing: Timing) {
     loop {
         tokio::time::sleep(timing.election_min).await;
@@ -83,7 +87,7 @@ async fn change_step(
 ) -> anyhow::Result<()> {
     let membership = metrics.membership_config.membership();
     if membership.get_joint_config().len() > 1 {
-        // An earlier leader has ended between the two steps of a change.
+        // A previous leader failed during joint consensus. An empty change completes the transition.
         raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), true).await?;
         return Ok(());
     }
@@ -94,7 +98,8 @@ async fn change_step(
     let mut voters: BTreeSet<_> = membership.voter_ids().collect();
     if let Some(&leaving) = voters.intersection(removed).next() {
         voters.remove(&leaving);
-        // A change that the remaining voters cannot commit would block the log until they can.
+        // First check that a majority of the remaining voters is running. Otherwise the change could not
+        // commit, and would block the log.
         let mut running = 0;
         for &id in &voters {
             let is_running = id == peers.node

@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot, watch};
 
-/// The time limit for stopping Raft, and again for the disk accesses that are still running.
+/// The timeout for stopping Raft. Disk operations that are still running then get the same time again.
 pub(super) const STOP_LIMIT: Duration = Duration::from_secs(2);
 
 /// The capacity of the queue to the duty cycle. Further records wait in the store.
@@ -60,7 +60,7 @@ pub(super) fn run<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
             runtime.block_on(run_raft(opened, ports));
             runtime.shutdown_timeout(STOP_LIMIT);
         }
-        // `start` waits for this.
+        // Report the failure to `RaftLog::start`, which is blocked on this channel.
         Err(error) => drop(ports.started.send(Err(RaftLogError::Stopped(error.to_string())))),
     }
 }
@@ -99,10 +99,11 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
     let _ = started.send(Ok(()));
     loop {
         tokio::select! {
-            // Also ready when the `RaftLog` was dropped.
+            // This branch also fires when the `RaftLog` is dropped.
             _ = &mut stop => break,
             proposal = proposals.recv() => match proposal {
-                // A successful proposal appears among the applied records, and `update_view` handles failures.
+                // Ignore the result: a successful proposal appears among the applied records, and
+                // `update_view` handles failures.
                 Some(payload) => drop(raft.client_write_ff(payload).await),
                 None => break,
             },
@@ -116,7 +117,7 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
 /// Consecutive applied records.
 struct Batch {
     rows: Vec<(u64, Vec<u8>)>,
-    /// The last applied index, if no records follow these.
+    /// The last applied index if this batch reaches the end of the records, or `None` if more may follow.
     complete: Option<u64>,
 }
 

@@ -96,7 +96,8 @@ impl Server {
         }
     }
 
-    /// Whether this supervisor has this lineage. A new one takes that of the first log that reaches it.
+    /// Whether this supervisor's lineage matches the peer's. A supervisor with neither a lineage nor a log
+    /// adopts the peer's lineage first.
     async fn shares(&self, theirs: Option<Lineage>) -> bool {
         let own = &self.peers.lineage;
         if let Some(theirs) = theirs
@@ -108,8 +109,8 @@ impl Server {
         own.get() == theirs
     }
 
-    /// Counts a refused connection, and logs the first one and then ever fewer, since a refused supervisor
-    /// keeps trying.
+    /// Counts a rejected connection. Logs only when the count is a power of two, because a rejected
+    /// supervisor keeps retrying.
     fn refuse(&self, from: SocketAddr, why: &dyn Display) {
         let times = self.refused.fetch_add(1, Ordering::Relaxed) + 1;
         if times.is_power_of_two() {
@@ -123,7 +124,8 @@ impl Server {
                 self.view.handle_append();
                 Reply::Append(self.raft.append_entries(request).await)
             }
-            // A restored supervisor must not help to begin a log without a lineage.
+            // A restored supervisor never reports an empty log here. That could let the peer bootstrap a log
+            // without a lineage.
             Request::IsEmpty => {
                 Reply::IsEmpty(self.peers.lineage.get().is_none() && is_empty(&self.raft).await)
             }
@@ -144,7 +146,8 @@ impl Server {
     }
 }
 
-/// An error for a chunk that ends beyond the longest snapshot: openraft would allocate memory up to its end.
+/// Rejects a snapshot chunk that ends beyond `MAX_SNAPSHOT_LEN`. Otherwise openraft would allocate memory up
+/// to the chunk's end.
 fn beyond_limit(request: &InstallSnapshotRequest<super::types::Types>) -> Option<InstallSnapshotError> {
     let end = request.offset.saturating_add(request.data.len() as u64);
     let segment = |offset| openraft::SnapshotSegmentId { id: request.meta.snapshot_id.clone(), offset };

@@ -64,8 +64,8 @@ impl RaftStateMachine<Types> for StateMachine {
         self.state().map_err(|error| StorageIOError::read_state_machine(anyerror(error)).into())
     }
 
-    /// Does not sync: the entries stay in the log until a purge, which syncs this write, too. After a crash
-    /// Raft applies the lost entries again.
+    /// Stores the applied records without syncing. That is safe because the entries stay in the log until a
+    /// purge, which also syncs this write. After a crash, Raft reapplies any that were lost.
     async fn apply<I>(&mut self, entries: I) -> Result<Vec<()>, StorageError>
     where
         I: IntoIterator<Item = Entry> + OptionalSend,

@@ -8,8 +8,8 @@ use redb::ReadableTable;
 use std::fmt::Debug;
 use std::ops::RangeBounds;
 
-/// The log and the vote. Reads do not use another thread, since they are of the newest rows, which are in
-/// memory.
+/// Stores Raft's log and vote. Reads run directly on Raft's thread, because they touch the newest rows, which
+/// are cached.
 #[derive(Clone)]
 pub(super) struct LogStore {
     disk: Disk,

@@ -14,18 +14,18 @@
 //!    send.
 //! 4. Bytes: [`Session::handle_bytes`]. Deadline: [`Session::handle_timeout`]. Application:
 //!    [`Session::send`].
-//! 5. Go to 2. Messages are handled and transmitted only while you poll.
-//! 6. The connection is lost: [`Session::disconnected`], and begin at 1 with the next one. After
+//! 5. Return to step 2. Messages are handled and transmitted only while you poll.
+//! 6. The connection is lost: [`Session::disconnected`], and return to step 1 with the next connection. After
 //!    [`Output::Disconnect`] this call is not needed.
 //!
 //! **Sequence numbers.** A number counts as received when [`Session::poll_output`] returns its message. A
 //! message that the application sends without a connection gets a number and is kept in the [`Outbox`]; the
-//! peer requests it after the next Logon. Messages behind a gap wait in a bounded queue, so the application
+//! peer requests it after the next Logon. Out-of-order messages wait in a bounded queue, so the application
 //! gets each message once and in order. A driver that keeps the numbers elsewhere calls [`Session::resume`]
 //! before it accepts a Logon.
 //!
-//! **Texts.** Every Reject, and every Logout that the session begins, names the error, the tag and the value
-//! in Text(58). Only a Logout right after a Reject, and one that answers a Logout, have no text.
+//! **Texts.** Every Reject, and every Logout that the session initiates, names the error, the tag and the
+//! value in Text(58). Only a Logout right after a Reject, and one that answers a Logout, have no text.
 //!
 //! ```
 //! use fix::{Config, MemoryOutbox, Output, Session, tags};

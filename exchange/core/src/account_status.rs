@@ -1,4 +1,4 @@
-//! A client's question for the balances and positions of an account; see [`wire::holdings`].
+//! Answers a client's query for an account's balances and positions; see [`wire::holdings`].
 
 use crate::exchange::{CommandContext, Exchange};
 use wire::command::MassStatusRequest;
@@ -32,7 +32,8 @@ impl Exchange {
         self.sessions.report_with(context.events, session, &body, attached.get());
     }
 
-    /// The balances come first, then the positions. Those that are all zero are left out.
+    /// Attaches one page of the account's holdings, starting at index `first`. Balances come before
+    /// positions, and all-zero entries are omitted.
     fn attach_holdings(&self, account: AccountId, first: usize, to: &mut AttachmentBuffer) {
         let cash = self.accounts.currencies().filter_map(|(currency, _)| {
             let cash = self.accounts.cash(account, currency);

@@ -1,5 +1,8 @@
-//! Participants, accounts, their money by currency and their holdings by instrument. Open orders withhold what they need, so that nothing
-//! can be spent twice. Money and shares only move: [`crate::audit`] checks the sums.
+//! Participants and accounts. An account has a balance per currency and a *holding* (its position and
+//! open-order totals) per instrument.
+//!
+//! Open orders reserve what they need, so nothing can be spent twice. Money and shares are conserved, which
+//! [`crate::audit`] verifies.
 
 use crate::cash::CashTable;
 use crate::index::HashIndex;
@@ -24,7 +27,7 @@ impl HoldingId {
         Self(number)
     }
 
-    /// Holdings are numbered in the order of their first use. One that is freed gives its number to a later one.
+    /// The holding's row index. Rows are allocated on first use, and freed rows are reused.
     pub(crate) fn number(self) -> u32 {
         self.0
     }
@@ -33,9 +36,10 @@ impl HoldingId {
 /// An account's money in one currency.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Cash {
-    /// Free to spend or withdraw; below zero only after a bust or a correction, or where transfers may take it there.
+    /// The amount that can be spent or withdrawn. It is negative only after a bust or correction, or if the
+    /// account has an overdraft or credit limit.
     pub available: Money,
-    /// Withheld for open buys and holds.
+    /// The amount reserved for open orders and holds.
     pub withheld: Money,
 }
 
@@ -46,12 +50,13 @@ impl Cash {
 /// An account's position and open orders in one instrument.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Holding {
-    /// Shares, including those withheld for open sells; below zero after a short sale, which only an instrument with funds checks prevents.
-    /// 0 in an instrument with a base asset, which is a balance.
+    /// The number of shares, including those reserved for open sells. A short sale makes it negative; only
+    /// instruments that check funds prevent those. Always 0 if the instrument has a base asset, which is held
+    /// as a balance instead.
     pub position: i128,
-    /// The open quantity of its buys.
+    /// The total open quantity of the account's buy orders.
     pub open_buys: Qty,
-    /// The open quantity of its sells; withheld where funds are checked.
+    /// The total open quantity of the account's sell orders. It is reserved if the instrument checks funds.
     pub open_sells: Qty,
     /// Quantity bought and sold since the trading day began.
     pub day_volume: u64,
@@ -60,7 +65,7 @@ pub struct Holding {
 }
 
 impl Holding {
-    /// That of an account which never traded the instrument.
+    /// The holding of an account that has never traded the instrument.
     pub(crate) const NONE: Self =
         Self { position: 0, open_buys: Qty(0), open_sells: Qty(0), day_volume: 0, open_orders: 0 };
 }
@@ -81,17 +86,20 @@ pub(crate) struct Currency {
 pub(crate) struct Participant {
     pub(crate) trading: Trading,
     pub(crate) verification: Verification,
-    /// Its own kill switch. It is apart from `trading`, so that a member cannot undo what an operator has set.
+    /// The participant's own kill switch. It is separate from `trading`, so that a member cannot lift an
+    /// operator's stop.
     pub(crate) has_stopped_itself: bool,
     pub(crate) fee_tier: u8,
-    /// An operator has limited one of its accounts. Then it cannot escape by opening another one: see [`crate::opened_trading`].
+    /// Whether an operator has restricted any of the participant's accounts. This stops the participant from
+    /// evading the restriction with a new account; see [`crate::opened_trading`].
     pub(crate) is_limited: bool,
-    /// The account with which it was created as a customer; 0 for other participants, and before rules 7.
+    /// For a customer, the account that was created with it. It is 0 for other participants, and before rules
+    /// version 7.
     pub(crate) first_account: AccountId,
 }
 
 impl Participant {
-    /// A verified one.
+    /// Creates a verified participant.
     pub(crate) const fn new(trading: Trading) -> Self {
         Self {
             trading,
@@ -107,14 +115,14 @@ impl Participant {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Account {
     pub(crate) participant: ParticipantId,
-    /// For every instrument without limits of its own.
+    /// The account-wide risk limits, which apply unless overridden for an instrument.
     pub(crate) limits: RiskLimits,
-    /// For every instrument without a permission of its own.
+    /// The account-wide trading permission, which applies unless overridden for an instrument.
     pub(crate) permission: Permission,
-    /// What it may do with its money.
+    /// Whether the account may pay and receive money.
     pub(crate) status: AccountStatus,
     pub(crate) overdraft: Overdraft,
-    /// Open holds whose money is for this account.
+    /// The number of open holds that would credit this account.
     incoming: u32,
 }
 
@@ -126,14 +134,15 @@ impl Account {
     }
 }
 
-/// One cache line. Few holdings have limits of their own, so these are kept elsewhere.
+/// A holding and its key, in one cache line. Few holdings override the account's risk limits, so overrides
+/// are stored separately.
 #[derive(Clone, Copy, Debug)]
 #[repr(align(64))]
 pub(crate) struct HoldingRow {
     pub(crate) holding: Holding,
     pub(crate) account: AccountId,
     pub(crate) instrument: InstrumentId,
-    /// The index of its own limits, or `ACCOUNT_LIMITS`.
+    /// The index of this holding's limits in `Accounts::own_limits`, or `ACCOUNT_LIMITS` if it has none.
     own_limits: u32,
     pub(crate) permission: Option<Permission>,
 }
@@ -141,7 +150,7 @@ pub(crate) struct HoldingRow {
 const _: () = assert!(size_of::<HoldingRow>() == 64);
 
 impl HoldingRow {
-    /// A row that was freed. No account has this number.
+    /// Marks a freed row. No real account has id 0.
     const VACANT: Self = Self::new(AccountId(0), InstrumentId::ALL);
 
     const fn new(account: AccountId, instrument: InstrumentId) -> Self {
@@ -153,40 +162,41 @@ impl HoldingRow {
     }
 }
 
-/// The account's general limits apply to a holding.
+/// A sentinel for `HoldingRow::own_limits`: the account-wide limits apply.
 const ACCOUNT_LIMITS: u32 = u32::MAX;
 
 const RECENT_HOLDINGS: usize = 1 << 11;
 
-/// The registries, indexed by number; holdings in the order of their first use.
+/// The tables of participants, accounts and currencies, indexed by id, and the holdings, stored in order of
+/// first use.
 #[derive(Clone, Debug)]
 pub(crate) struct Accounts {
     pub(crate) participants: Registry<Option<Participant>>,
     pub(crate) accounts: Registry<Option<Account>>,
     pub(crate) currencies: Vec<Option<Currency>>,
-    /// The money of `accounts`.
+    /// The balances of the configured accounts in `accounts`.
     pub(crate) cash: CashTable,
     /// The accounts that were opened by name, with their money.
     pub(crate) opened: LedgerAccounts,
-    /// The general limits and permission of those for which an operator has set any.
+    /// The account-wide risk limits and permission of opened accounts, where an operator has set them.
     pub(crate) opened_rights: BTreeMap<AccountId, (RiskLimits, Permission)>,
     pub(crate) rows: ReservedVec<HoldingRow>,
-    /// The limits of holdings that have their own.
+    /// Per-instrument overrides of accounts' risk limits.
     own_limits: ReservedVec<RiskLimits>,
     index: HashIndex,
-    /// Holdings that orders have used or will use, by some bits of their hashes. Not part of the state.
+    /// A direct-mapped cache of recently used or prefetched holdings. Not part of the replicated state.
     recent: Box<[HoldingId; RECENT_HOLDINGS]>,
     holdings: usize,
-    /// The rows that were freed, the lowest last. It follows from the rows.
+    /// The free rows in descending order, so that the lowest is reused first. Derived from `rows`.
     vacant: Vec<HoldingId>,
-    /// The holdings of each participant. It follows from the rows, and is right from rules 7 on.
+    /// The number of holdings per participant. Derived from `rows`, and accurate only since rules version 7.
     holdings_by_owner: Registry<u32>,
     /// By instrument: shares deposited less shares withdrawn.
     pub(crate) shares: Vec<i128>,
 }
 
 impl Accounts {
-    /// Empty registries of the sizes that the limits give.
+    /// Creates empty tables sized by `limits`.
     pub(crate) fn new(limits: &Limits) -> Self {
         let holdings = limits.holdings as usize;
         Self {
@@ -294,7 +304,7 @@ impl Accounts {
         found.expect("the caller has found the account")
     }
 
-    /// Whose account it is, and what it may do with its money.
+    /// The owner, status and overdraft setting of a configured or opened account.
     pub(crate) fn terms(&self, account: AccountId) -> Option<AccountTerms> {
         if account >= FIRST_ACCOUNT {
             return self.opened.terms(account);
@@ -306,18 +316,18 @@ impl Accounts {
         })
     }
 
-    /// Changes what an existing account may do with its money.
+    /// Sets the status and overdraft of an existing configured account.
     pub(crate) fn set_terms(&mut self, account: AccountId, terms: AccountTerms) {
         let found = self.existing_account(account);
         (found.status, found.overdraft) = (terms.status, terms.overdraft);
     }
 
-    /// Number of open holds whose money is for an existing account.
+    /// The number of open holds that would credit this configured account, which must exist.
     pub(crate) fn incoming(&mut self, account: AccountId) -> &mut u32 {
         &mut self.existing_account(account).incoming
     }
 
-    /// The same for all accounts.
+    /// For each configured account, the number of open holds that would credit it.
     pub(crate) fn all_incoming(&self) -> impl Iterator<Item = (AccountId, u32)> {
         let accounts = (0..).map(AccountId).zip(self.accounts.iter());
         accounts.filter_map(|(account, found)| Some((account, found.as_ref()?.incoming)))
@@ -330,7 +340,7 @@ impl Accounts {
 
     // Raised limits; see [`crate::raised_limits`].
 
-    /// Raises the limits of the exchange to these.
+    /// Raises the tables' capacities to match `limits`.
     pub(crate) fn raise(&mut self, limits: &Limits) {
         self.participants.raise(limits.participants);
         self.holdings_by_owner.raise(limits.participants);
@@ -346,7 +356,7 @@ impl Accounts {
         }
     }
 
-    /// Moves a few entries of the index if it has grown. Returns whether there are more.
+    /// Migrates a few entries of the holdings index after a resize. Returns whether any remain.
     pub(crate) fn move_index_entries(&mut self) -> bool {
         let Self { index, rows, .. } = self;
         let rows: &[HoldingRow] = rows;
@@ -392,7 +402,7 @@ impl Accounts {
         }
     }
 
-    /// The money of the configuration's accounts in every currency.
+    /// Iterates over the balance of every configured account in every currency.
     pub(crate) fn cash_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> + Clone {
         let accounts = (0..).map(AccountId).zip(self.accounts.iter()).filter(|(_, found)| found.is_some());
         accounts.flat_map(move |(account, _)| {
@@ -432,7 +442,7 @@ impl Accounts {
         self.free_holdings() > 0
     }
 
-    /// How many more holdings there is room for.
+    /// The remaining capacity for holdings.
     pub(crate) fn free_holdings(&self) -> usize {
         self.holdings - self.holdings_len()
     }
@@ -441,13 +451,14 @@ impl Accounts {
         self.holdings_by_owner[participant.0 as usize]
     }
 
-    /// Participant 0 has those whose account is not known yet, while a snapshot is read.
+    /// The holding count of the account's owner. While a snapshot is loading, the account may not exist yet;
+    /// its holdings then count towards participant 0.
     fn holdings_of_owner(&mut self, account: AccountId) -> &mut u32 {
         let owner = self.terms(account).map_or(0, |terms| terms.participant.0);
         &mut self.holdings_by_owner[owner as usize]
     }
 
-    /// Computes what follows from the rows.
+    /// Rebuilds the free list and the per-participant counts from `rows`.
     pub(crate) fn count_holdings(&mut self) {
         self.holdings_by_owner.iter_mut().for_each(|(_, count)| *count = 0);
         self.vacant.clear();
@@ -459,7 +470,8 @@ impl Accounts {
         }
     }
 
-    /// Adds the next row of a snapshot, vacant or not. [`Accounts::count_holdings`] must follow the last.
+    /// Appends the next row from a snapshot, which may be vacant. Call [`Accounts::count_holdings`] after the
+    /// last row.
     pub(crate) fn restore_holding(
         &mut self,
         account: AccountId,
@@ -474,7 +486,8 @@ impl Accounts {
         })
     }
 
-    /// Refused if there is no holding yet and no room for one.
+    /// Returns the account's holding in the instrument, creating it if needed. Fails with `BookFull` if there
+    /// is no capacity for a new one.
     pub(crate) fn find_or_create_holding(
         &mut self,
         account: AccountId,
@@ -514,7 +527,7 @@ impl Accounts {
         self.rows.len() - self.vacant.len()
     }
 
-    /// The account's limits for the instrument of this holding, or else its general ones.
+    /// The effective risk limits: the holding's override if it has one, otherwise the account-wide limits.
     #[inline]
     pub(crate) fn limits<'a>(&'a self, account: &'a Account, holding: Option<HoldingId>) -> &'a RiskLimits {
         let own = holding.and_then(|id| self.own_limits(&self.rows[id.0 as usize]));
@@ -539,7 +552,8 @@ impl Accounts {
         Ok(())
     }
 
-    /// The general limits and permission of an opened account, which has its own from now on.
+    /// The account-wide risk limits and permission of an opened account. Inserts an unrestricted entry if
+    /// there is none yet.
     pub(crate) fn rights_of_opened(&mut self, account: AccountId) -> &mut (RiskLimits, Permission) {
         self.opened_rights.entry(account).or_insert((RiskLimits::default(), Permission::Trade))
     }
@@ -568,7 +582,8 @@ impl Accounts {
         self.index.prefetch(hash(account, instrument));
     }
 
-    /// Prefetches the holding that an account probably has in an instrument. Its index entry should be there.
+    /// Prefetches the row that probably contains the account's holding in the instrument. Call
+    /// `prefetch_index` earlier, so that the index entry is already cached.
     #[inline]
     pub(crate) fn prefetch_probable_holding(&mut self, account: AccountId, instrument: InstrumentId) {
         let found = HoldingId(self.index.guess(hash(account, instrument)));
@@ -587,13 +602,15 @@ impl Accounts {
         self.cash.prefetch(account, currency);
     }
 
-    /// The account's permission in the instrument of this holding, or else its general one.
+    /// The effective trading permission: the holding's override or the account-wide permission, further
+    /// restricted by the account's status.
     #[inline(always)]
     pub(crate) fn permission(&self, account: &Account, holding: Option<HoldingId>) -> Permission {
         let own = holding.and_then(|id| self.rows[id.0 as usize].permission);
         own.unwrap_or(account.permission).max(match account.status {
             AccountStatus::Open => Permission::Trade,
-            // What closes a position brings money in, or buys back shares that the account owes.
+            // A receive-only account may still close positions, since that either brings money in or buys
+            // back shares that it owes.
             AccountStatus::ReceiveOnly => Permission::CloseOnly,
             AccountStatus::Frozen | AccountStatus::Closed => Permission::Nothing,
         })
@@ -647,7 +664,8 @@ impl Accounts {
         Ok(*holding)
     }
 
-    /// `funded`: open sells withhold shares in this instrument.
+    /// Withdraws shares. If the instrument checks funds (`funded`), shares reserved for open sells cannot be
+    /// withdrawn.
     pub(crate) fn withdraw_shares(
         &mut self,
         account: AccountId,
@@ -680,7 +698,8 @@ impl Accounts {
         }
     }
 
-    /// Frees the holdings without shares, orders, limits or a permission. No trade may be kept, since trades name their holdings.
+    /// Frees holdings that have no shares, orders, limits or permission. The trade store must be empty,
+    /// because trades refer to holdings by index.
     pub(crate) fn free_unused_holdings(&mut self) {
         for (at, row) in (0..).zip(&mut self.rows) {
             let is_used =
@@ -699,7 +718,8 @@ impl Accounts {
     }
 }
 
-/// Both numbers are small, so they are spread over all bits.
+/// Hashes an account and instrument pair. Both ids are small, so the multiplication spreads them over all 64
+/// bits.
 pub(crate) fn hash(account: AccountId, instrument: InstrumentId) -> u64 {
     let both = u64::from(account.0) << 32 | u64::from(instrument.0);
     let spread = both.wrapping_mul(0x9E37_79B9_7F4A_7C15);

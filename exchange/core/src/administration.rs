@@ -1,5 +1,5 @@
-//! Administrative commands: they define currencies, participants, accounts, sessions and instruments, move money and shares, and set
-//! limits and permissions.
+//! Administrative commands: they define currencies, participants, accounts, sessions and instruments, move
+//! money and shares, and set limits and permissions.
 
 use crate::drop_copies::DropCopySource;
 use crate::exchange::{CommandContext, Exchange};
@@ -25,7 +25,7 @@ use wire::{
     Money, Nanos, ParticipantId, ParticipantName, Price, Qty, SessionId,
 };
 
-/// Announces what was done, or why the command is refused.
+/// Emits the command's success event or its rejection.
 fn announce_result<B: EventBody>(
     kind: CommandKind,
     done: Result<B, RejectReason>,
@@ -57,7 +57,8 @@ fn apply_controls(
 }
 
 impl Exchange {
-    /// The number of a new currency or instrument. Several commands that were written at the same time name the same one.
+    /// Chooses the id of a new currency or instrument. Commands prepared concurrently may all propose the
+    /// same id, so a command with `FirstFree` gets the first free id at or above `named`.
     fn number_for(&self, named: u32, is_taken: impl Fn(u32) -> bool, context: &CommandContext<'_>) -> u32 {
         let is_chosen = self.rules.chooses_numbers() && context.attachments.value::<FirstFree>().is_some();
         (named..=u32::MAX).find(|number| !is_chosen || !is_taken(*number)).unwrap_or(named)
@@ -136,7 +137,7 @@ impl Exchange {
 
     pub(crate) fn define_currency(&mut self, command: &DefineCurrency, context: &mut CommandContext<'_>) {
         let DefineCurrency { currency, decimals, code, .. } = *command;
-        // The limit is far below the numbers that do not fit.
+        // The casts to `u16` cannot truncate, because the currency limit is far below `u16::MAX`.
         let is_taken = |number| self.accounts.currency(CurrencyId(number as u16)).is_some();
         let currency = CurrencyId(self.number_for(currency.0.into(), is_taken, context) as u16);
         let most =
@@ -185,7 +186,8 @@ impl Exchange {
         announce_result(CommandKind::AssignSession, done, context);
     }
 
-    /// Resets the message numbers of a session at the first logon of its session day, if the client has reset its own.
+    /// Resets a session's sequence numbers at the first logon of its session day, provided that the client
+    /// has reset its own.
     pub(crate) fn begin_numbers(&mut self, command: &BeginNumbers, context: &mut CommandContext<'_>) {
         let BeginNumbers { session, client_seq, since } = *command;
         let since = if since == Nanos(0) { self.day_began } else { since };
@@ -201,7 +203,8 @@ impl Exchange {
             return refuse_command(CommandKind::ResetSession, RejectReason::OutOfRange, context);
         }
         if was_owned {
-            // The gateway logs the client out without another command, so cancel on disconnect is decided here.
+            // The gateway logs the client out without another command, so cancel on disconnect is decided
+            // here.
             self.end_connection(session, LogoutReason::Gateway, context);
         }
     }
@@ -315,7 +318,7 @@ impl Exchange {
         announce_result(CommandKind::SetDropCopy, done, context);
     }
 
-    /// The source of drop copies that a command names; refused if it does not exist.
+    /// Resolves a command's scope and subject to a drop copy source. Fails if the subject does not exist.
     pub(crate) fn drop_copy_source(
         &self,
         scope: MassScope,

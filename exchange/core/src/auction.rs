@@ -1,4 +1,7 @@
-//! Auctions: all crossing orders match at one price.
+//! Auction uncrossing: all crossing orders match at one price.
+//!
+//! A market buy's cost is unknown until that price is chosen. Buys that cannot pay it are excluded and the
+//! price is recomputed, so every fill can be settled.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};
@@ -11,21 +14,23 @@ use wire::command::Side;
 use wire::event::{AuctionUncrossed, CancelReason, Liquidity};
 use wire::{AccountId, ClOrdId, InstrumentId, OrderId, Price, Qty};
 
-/// What an auction would do now.
+/// The result that the auction would have if it uncrossed now.
 #[derive(Debug, Default)]
 pub(crate) struct AuctionOutcome {
     pub(crate) found: Option<Uncrossing>,
-    /// The market buys that it leaves out because they cannot pay, by number, and their quantity.
+    /// The market buys that are excluded because they cannot pay. `unfunded` is their total quantity.
     left_out: BTreeMap<OrderId, Slot>,
     pub(crate) unfunded: Qty,
 }
 
 impl Exchange {
-    /// Extensions, market data and the uncrossing all go by this.
+    /// Computes the auction price and quantity without changing anything. Call extensions, market data and
+    /// the actual uncrossing all use this result.
     pub(crate) fn auction_outcome(&self, instrument: &Instrument) -> AuctionOutcome {
         let (market, mut outcome) = (&instrument.market, AuctionOutcome::default());
         let buys = self.market_buys(market).filter(|_| self.rules.leaves_out_unfunded_buys());
-        // Each further round has fewer orders.
+        // Excluding unfunded buys can move the price, so repeat. The loop ends because each further round has
+        // fewer orders.
         loop {
             outcome.found = self.uncrossing(instrument, outcome.unfunded);
             let Some((found, buys)) = outcome.found.zip(buys) else { return outcome };
@@ -66,7 +71,8 @@ impl Exchange {
     pub(crate) fn uncross(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
         let instrument = *self.instruments.existing(id);
         let market = &instrument.market;
-        // Only before rules 7 can the funding still cancel orders, and so make another round necessary.
+        // Before rules version 7, `fund_market_buys` can cancel orders, and the price must then be
+        // recomputed. Later versions need only one round.
         let (price, qty) = loop {
             let AuctionOutcome { found, left_out, .. } = self.auction_outcome(&instrument);
             for slot in left_out.into_values() {

@@ -14,10 +14,11 @@ use wire::{AccountId, CurrencyId, InstrumentId, Money, OrderId, Qty, Seq, Sessio
 
 /// Up to this many open orders, a debug build checks the whole state after every command.
 const SMALL_STATE_ORDERS: usize = 48;
-/// The same for accounts of the ledger, and for holds.
+/// A debug build audits after each command only up to this many ledger accounts, and this many holds.
 const SMALL_LEDGER: usize = 64;
-/// Up to this many instruments and holdings. With more of them, the whole state is checked after every second command, every third and so
-/// on, so that a command costs no more in a large market than in a small one.
+/// Below this many instruments plus holdings, a debug build audits after every command. Larger markets are
+/// audited after every second command, every third and so on, which keeps the average cost per command
+/// bounded.
 const SMALL_MARKET: u64 = 256;
 
 /// A violated invariant.
@@ -29,80 +30,81 @@ pub enum Violation {
     /// The best bid is not below the best offer in continuous trading.
     #[error("the book of instrument {instrument} is crossed")]
     Crossed {
-        /// Its number.
+        /// The instrument whose book is crossed.
         instrument: InstrumentId,
     },
-    /// An order is on another ladder than it should be, or shows another quantity.
+    /// An order is on the wrong ladder or displays the wrong quantity.
     #[error("order {order} is on the wrong ladder, or shows a wrong quantity")]
     Order {
-        /// Its number.
+        /// The id of the order.
         order: OrderId,
     },
     /// An open order is on no ladder, or on two.
     #[error("{open} orders are open, {standing} are on ladders")]
     Standing {
-        /// In the order store.
+        /// The number of orders in the order store.
         open: usize,
-        /// On ladders; the count stops at one more than are open.
+        /// The number of orders on ladders. Counting stops at `open + 1`.
         standing: usize,
     },
     /// The list of a session's open orders is wrong.
     #[error("session {session} has {found} open orders, its list has {listed}, or others")]
     Listed {
-        /// The owner.
+        /// The session that owns the list.
         session: SessionId,
-        /// Orders in its list.
+        /// The number of orders in the session's list.
         listed: usize,
-        /// In the order store.
+        /// The number of the session's orders in the order store.
         found: usize,
     },
     /// Open orders and their ClOrdIDs do not match.
     #[error("{open} orders are open, {named} are found by their ClOrdID")]
     Lost {
-        /// In the order store.
+        /// The number of orders in the order store.
         open: usize,
-        /// With a ClOrdID that refers to them.
+        /// The number of open orders that a ClOrdID refers to.
         named: usize,
     },
-    /// Too few ClOrdIDs are left to cancel all open orders.
+    /// Too few ClOrdID slots are left to cancel all open orders.
     #[error("{open} orders are open, but only {room} ClOrdIDs are left to cancel them")]
     NamesShort {
-        /// ClOrdIDs that are left.
+        /// The number of ClOrdID slots left.
         room: usize,
         /// Open orders.
         open: usize,
     },
-    /// ClOrdIDs are not found, forgotten ones are, or the orders of participants are miscounted.
+    /// An index is inconsistent: a stored ClOrdID cannot be found, an evicted one can, or a participant's
+    /// order count is wrong.
     #[error("the indexes of ClOrdIDs and open orders are inconsistent")]
     Indexes,
     /// An order with an expiry is not in the heap, or one without is.
     #[error("order {order} has no expiry timer, or a wrong one")]
     Timer {
-        /// Its number.
+        /// The id of the order.
         order: OrderId,
     },
-    /// The sums of an account's open orders are wrong.
+    /// A holding's open-order totals do not match the account's open orders.
     #[error("account {account} keeps {kept:?} in instrument {instrument}, its open orders give {found:?}")]
     Holding {
-        /// The owner.
+        /// The account that has the holding.
         account: AccountId,
         /// The instrument.
         instrument: InstrumentId,
-        /// The kept sums.
+        /// The stored totals.
         kept: Holding,
-        /// The sums of its orders.
+        /// The totals recomputed from the open orders.
         found: Holding,
     },
-    /// An account withholds another amount than its open orders and holds need.
+    /// An account's reserved balance differs from what its open orders and holds need.
     #[error(
         "account {account} has {withheld} reserved in currency {currency}, its open orders and holds need {needed}"
     )]
     Withheld {
-        /// The owner.
+        /// The account that has the balance.
         account: AccountId,
         /// The currency.
         currency: CurrencyId,
-        /// The withheld amount.
+        /// The reserved amount.
         withheld: Money,
         /// The amount that its orders and holds need.
         needed: Money,
@@ -110,19 +112,19 @@ pub enum Violation {
     /// An open hold is not found by its id, or has no amount.
     #[error("the hold of command {request} is not found by its id, or reserves nothing")]
     Hold {
-        /// Its command.
+        /// The sequence number of the command that placed the hold.
         request: Seq,
     },
-    /// An account of the ledger is not found by its name, or counts its holds wrongly.
+    /// A ledger account cannot be found by name, or its count of incoming holds is wrong.
     #[error("account {account} is not found by its name, or counts other holds than there are")]
     Account {
-        /// Its number.
+        /// The id of the account.
         account: AccountId,
     },
     /// A count that the ledger keeps is wrong.
     #[error("the ledger keeps a wrong count: {what}")]
     Ledger {
-        /// The count.
+        /// Which count is wrong.
         what: &'static str,
     },
     /// Money was created or lost.
@@ -147,8 +149,8 @@ pub enum Violation {
     },
 }
 
-/// What a debug build checks after every command: the whole state if it is small, otherwise that the book of the command's
-/// instrument is not crossed. (Every build checks that no order comes to rest where it would cross.)
+/// Runs after every command in debug builds. Checks that the book of the command's instrument is not crossed,
+/// and audits the whole state if it is small. All builds also assert that no order rests at a crossing price.
 pub(crate) fn after_command(exchange: &Exchange, input: &Sequenced<'_>) {
     if !cfg!(debug_assertions) {
         return;
@@ -175,7 +177,7 @@ pub(crate) fn after_command(exchange: &Exchange, input: &Sequenced<'_>) {
     }
 }
 
-/// What [`audit_orders`] looks at although no order is open.
+/// The number of instruments and holdings, which [`audit_orders`] scans even if no order is open.
 fn market_size(exchange: &Exchange) -> u64 {
     (exchange.instruments.used() + exchange.accounts.holdings_len()) as u64
 }
@@ -213,7 +215,7 @@ fn audit_session_orders(exchange: &Exchange) -> Result<(), Violation> {
     for session in (0..exchange.limits.sessions).map(SessionId).chain(keys) {
         let found = open.remove(&session).unwrap_or_default();
         let count = exchange.session_orders.count(session) as usize;
-        // The list may be circular.
+        // Bound the traversal, because a corrupt list could contain a cycle.
         let listed: Vec<Slot> =
             exchange.session_orders.of(session, &exchange.orders).take(count + 1).collect();
         if listed.len() != count || count != found.len() || !listed.iter().all(|slot| found.contains(slot)) {
@@ -223,7 +225,7 @@ fn audit_session_orders(exchange: &Exchange) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Checks everything that takes time in proportion to open orders and holdings only.
+/// Runs the checks whose cost depends on the number of open orders and holdings, not on capacity.
 fn audit_orders(exchange: &Exchange) -> Result<(), Violation> {
     for instrument in exchange.instruments.iter() {
         let id = instrument.market.id;
@@ -238,7 +240,8 @@ fn audit_orders(exchange: &Exchange) -> Result<(), Violation> {
     audit_totals(exchange)
 }
 
-/// Every open order is on its ladder, once. The check goes queue by queue, so that long queues cost no more than many short ones.
+/// Checks that every open order is on the right ladder exactly once. Each queue is walked only once, so long
+/// queues cost no more than many short ones.
 fn audit_ladders(exchange: &Exchange) -> Result<(), Violation> {
     let (orders, open) = (&exchange.orders, exchange.orders.len());
     let mut standing = 0;
@@ -259,7 +262,8 @@ fn audit_ladders(exchange: &Exchange) -> Result<(), Violation> {
     if standing == open { Ok(()) } else { Err(Violation::Standing { open, standing }) }
 }
 
-/// The order belongs on this ladder and level, and the store agrees with it on the quantities.
+/// Checks that the order belongs on this ladder and level, and that its quantities match those in the order
+/// store.
 fn audit_order(
     exchange: &Exchange,
     slot: Slot,
@@ -292,7 +296,8 @@ fn audit_cl_ord_ids(exchange: &Exchange) -> Result<(), Violation> {
         return Err(Violation::Indexes);
     }
     if exchange.rules.forgets_old_ids() {
-        // The oldest are forgotten, except those of open orders.
+        // Eviction can free every ClOrdID except the current ones of open orders, which may fill at most half
+        // the table.
         let room = exchange.limits.names as usize / 2;
         return if room < open { Err(Violation::NamesShort { room, open }) } else { Ok(()) };
     }
@@ -322,7 +327,8 @@ fn audit_expiries(exchange: &Exchange) -> Result<(), Violation> {
     }
 }
 
-/// The sums that accounts keep of their open orders are right, and they withhold what these need.
+/// Checks each holding's open-order totals, and that each account reserves exactly what its orders and holds
+/// need.
 fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
     let accounts = &exchange.accounts;
     let mut open: BTreeMap<u32, Holding> = BTreeMap::new();
@@ -361,7 +367,8 @@ fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Money and shares were neither created nor lost: every currency sums to zero, with the house accounts `bank` and `fees`.
+/// Money and shares were neither created nor lost: every currency sums to zero, with the house accounts
+/// `bank` and `fees`.
 fn audit_totals(exchange: &Exchange) -> Result<(), Violation> {
     let accounts: &Accounts = &exchange.accounts;
     let mut found: BTreeMap<CurrencyId, i128> = BTreeMap::new();

@@ -3,10 +3,11 @@
 use memory::{prefetch, with_huge_pages};
 use std::collections::VecDeque;
 
-/// Elements of a block.
+/// The number of elements per block.
 const BLOCK_LEN: usize = 1 << 14;
 
-/// A queue in blocks. A block whose elements were all removed is filled again, so a queue of constant length allocates nothing.
+/// A FIFO queue stored in fixed-size blocks. Drained blocks are reused, so a queue of constant length never
+/// allocates.
 #[derive(Clone, Debug)]
 pub(crate) struct BlockQueue<T> {
     /// Full blocks.
@@ -21,7 +22,7 @@ pub(crate) struct BlockQueue<T> {
 }
 
 impl<T: Copy> BlockQueue<T> {
-    /// Allocates room for so many elements.
+    /// Preallocates blocks for `capacity` elements.
     pub(crate) fn new(capacity: usize) -> Self {
         // The first and the last block may be partly used.
         let count = capacity / BLOCK_LEN + 1;
@@ -49,7 +50,7 @@ impl<T: Copy> BlockQueue<T> {
         self.push_with(|| element);
     }
 
-    /// Appends an element that is made in its place.
+    /// Appends an element that is constructed in place.
     #[inline(always)]
     pub(crate) fn push_with(&mut self, element: impl FnOnce() -> T) {
         if self.last.len() == BLOCK_LEN {
@@ -57,7 +58,7 @@ impl<T: Copy> BlockQueue<T> {
         }
         memory::push_with(&mut self.last, element);
         self.len = self.len.wrapping_add(1);
-        // The processor's own prefetcher stops at each page.
+        // Prefetch explicitly, because the hardware prefetcher stops at page boundaries.
         prefetch(&self.last, self.last.len().wrapping_add(1));
     }
 
@@ -91,7 +92,7 @@ impl<T: Copy> BlockQueue<T> {
         self.removed = 0;
     }
 
-    /// The element that lies so far behind the first one.
+    /// The element at index `behind`, counted from the front.
     #[inline]
     pub(crate) fn get(&self, behind: usize) -> Option<&T> {
         let at = self.removed + behind;
@@ -108,7 +109,7 @@ impl<T: Copy> BlockQueue<T> {
         block.get_mut(at % BLOCK_LEN)
     }
 
-    /// The first elements: so many, or fewer at the end of a block.
+    /// Up to `most` elements from the front. The slice stops early at a block boundary.
     #[inline]
     pub(crate) fn front(&self, most: usize) -> &[T] {
         let rest = &self.full.front().unwrap_or(&self.last)[self.removed..];

@@ -1,4 +1,5 @@
-//! Calls that end by themselves: after a volatility interruption, at a random moment, or after extensions. Rules 6.
+//! Auction calls that end automatically: volatility interruptions, random ends and extensions. Since rules
+//! version 6.
 
 use crate::auction::AuctionOutcome;
 use crate::exchange::{CommandContext, Exchange};
@@ -7,11 +8,11 @@ use wire::command::{OperatorAction, Phase, Side};
 use wire::event::PhaseChanged;
 use wire::{AttachmentBuffer, InstrumentId, Nanos, OperatorName, Qty, ReasonText};
 
-/// A call that has an end.
+/// An auction call whose end is scheduled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RunningCall {
     pub(crate) ends: Nanos,
-    /// How often it was extended.
+    /// How many times the call has been extended.
     pub(crate) extensions: u8,
 }
 
@@ -20,7 +21,8 @@ pub(crate) fn phase_after(call: Phase) -> Phase {
     if call == Phase::ClosingAuction { Phase::Closed } else { Phase::Continuous }
 }
 
-/// What the exchange does by itself.
+/// The audit record for an action that the exchange takes automatically, attributed to the operator
+/// `exchange`.
 pub(crate) fn own_action(why: &str) -> OperatorAction {
     OperatorAction {
         by: OperatorName::new(b"exchange").expect("eight printable characters"),
@@ -29,14 +31,16 @@ pub(crate) fn own_action(why: &str) -> OperatorAction {
 }
 
 impl Exchange {
-    /// A trade would have left the corridor: orders are collected for an auction instead.
+    /// Starts a volatility interruption, because a trade would have been outside the price corridor. Orders
+    /// are collected for an auction instead.
     #[cold]
     pub(crate) fn interrupt(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
         let length_ms = self.instruments.existing(id).prices.controls.interruption_ms;
         self.schedule_call_end(id, CallReason::VolatilityInterruption, (length_ms, 0), context);
     }
 
-    /// The calendar's time for the auction has come.
+    /// Handles the calendar's scheduled auction time. Starts the random end if one is configured, and
+    /// otherwise ends or extends the call now.
     pub(crate) fn begin_call_end(
         &mut self,
         id: InstrumentId,
@@ -50,7 +54,7 @@ impl Exchange {
         }
     }
 
-    /// Ends or extends the calls whose time has come, in the order of the instruments' numbers.
+    /// Ends or extends the auction calls that are due, in instrument id order.
     #[cold]
     pub(crate) fn end_due_calls(&mut self, context: &mut CommandContext<'_>) {
         self.next_call_end = Nanos(u64::MAX);
@@ -96,7 +100,8 @@ impl Exchange {
         (most > matched.0).then_some(CallReason::MarketOrderExtension)
     }
 
-    /// The call lasts `length_ms` more, and a random time. It begins if the instrument is in continuous trading.
+    /// Schedules the auction call to end after `length_ms` plus a random delay. If the instrument is in
+    /// continuous trading, this also starts the call.
     fn schedule_call_end(
         &mut self,
         id: InstrumentId,
@@ -118,7 +123,8 @@ impl Exchange {
         context.events.attach(AttachmentBuffer::of(&Call { reason, extensions, earliest, ends }).get());
     }
 
-    /// The time goes back to `now`. No call lasts longer from here on than its settings allow.
+    /// After the clock was set back to `now`, caps each auction call's remaining time at the longest that its
+    /// settings allow.
     pub(crate) fn reset_call_times(&mut self, now: Nanos) {
         self.schedule_market_buys(now);
         for instrument in self.instruments.iter_mut() {

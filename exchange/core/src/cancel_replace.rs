@@ -1,4 +1,9 @@
-//! Cancel and replace requests for one order.
+//! Cancel and replace requests for a single order.
+//!
+//! Since rules version 2, a request may refer to the order by any ClOrdID that it has had, so a cancel that
+//! races with a replace still finds it. All checks run before any change, so a rejection leaves the order
+//! intact. A replace keeps time priority only if it lowers the quantity at the same price and display
+//! quantity (for a waiting stop, at the same stop price). Otherwise the order is re-entered and may match.
 
 use crate::accounts::Accounts;
 use crate::checks::{self, RiskRequest};
@@ -19,12 +24,12 @@ use wire::event::{CancelReason, CancelRejected, OrderStatus, RejectReason, Repla
 use wire::extension::{Extended, GatewayRefusal};
 use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, Qty, RefusalText, SessionId};
 
-/// The order that a request names.
+/// The order that a cancel or replace request refers to.
 struct Target {
     order: OrderId,
     status: OrderStatus,
     slot: Result<Slot, RejectReason>,
-    /// The ClOrdID that it has now; only under rules 2.
+    /// The order's current ClOrdID. Set only since rules version 2.
     cl_ord_id: Option<ClOrdId>,
 }
 
@@ -34,7 +39,7 @@ impl Target {
     }
 }
 
-/// What a replace changes of an order.
+/// The new values that a validated replace gives an order.
 struct Replacement {
     terms: Terms,
     limit: Price,
@@ -44,7 +49,8 @@ struct Replacement {
 }
 
 impl Exchange {
-    /// Cancels the order, or rejects the request. `refused`: the gateway has found the request invalid.
+    /// Cancels the order, or rejects the request. `refused` is set if the gateway already found the request
+    /// invalid.
     #[inline(never)]
     pub(crate) fn cancel_order(
         &mut self,
@@ -65,7 +71,8 @@ impl Exchange {
             Some(refused) => Err(refused.reason),
             None => self.check_target(&target, &key, command.instrument, command.side, context).or_else(
                 |reason| {
-                    // A repeated cancel finds its order cancelled, so it needs no new ClOrdID.
+                    // A cancel may proceed even if its ClOrdID cannot be shown to be new. A duplicate is
+                    // harmless, because it finds the order already cancelled.
                     let unchecked = reason == RejectReason::IdUnchecked;
                     if unchecked {
                         self.check_order(&target, command.instrument, command.side)
@@ -80,7 +87,7 @@ impl Exchange {
                 let id = self.orders.record(slot).cl_ord_id_ref;
                 self.cl_ord_ids.insert(&key, target.order, ClOrdIdState::Redirect(id), context.seq);
                 if request.is_hashed() {
-                    // The order's last event names the request too.
+                    // The `Cancelled` event also contains the request's ClOrdID, so attach its full string.
                     let order = self.orders.record_mut(slot);
                     let echo = self.echoes.with_strings(
                         order.echo,
@@ -99,7 +106,8 @@ impl Exchange {
         }
     }
 
-    /// Changes the order, which may match then, or rejects the request. `refused`: the gateway has found the request invalid.
+    /// Replaces the order, which may then match, or rejects the request. `refused` is set if the gateway
+    /// already found the request invalid.
     #[inline(never)]
     pub(crate) fn replace_order(
         &mut self,
@@ -143,11 +151,11 @@ impl Exchange {
         };
         let market = self.instruments.existing(instrument).market;
         let order = self.orders.order(slot);
-        // The client may have named the order by an earlier ClOrdID.
+        // Report the order's current ClOrdID as OrigClOrdID, even if the client used an earlier one.
         let (old, orig_cl_ord_id, order_echo) = (order.cl_ord_id_ref, order.view.cl_ord_id, order.echo);
         let id = self.cl_ord_ids.insert(&key, target.order, ClOrdIdState::Open(slot), context.seq);
         self.cl_ord_ids.set_state(old, ClOrdIdState::Redirect(id));
-        // A replace states the whole order again, also what is attached to it.
+        // A replace restates the whole order, so its attachments supersede the old ones.
         let echo = self.request_attachments(orig_cl_ord_id, order_echo, context);
         self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, echo));
         let (addressee, subject) = ((session, echo), self.orders.order(slot).subject());
@@ -178,7 +186,8 @@ impl Exchange {
             let display_qty = order.display_qty();
             self.orders.reduce(slot, Qty(before.0 - change.leaves.0));
             if ladder == LadderKind::Stop {
-                // For a stop, this is what it will show when it joins the book. In the book, the shown part does not change.
+                // Update the quantity that a waiting stop will display when it enters the book. An order
+                // already in the book keeps its displayed part.
                 self.orders.show(slot, display_qty);
             }
             if timed {
@@ -208,7 +217,8 @@ impl Exchange {
         }
     }
 
-    /// Keeps what comes back of a request, and the string of its order's present ClOrdID: the request may have named it otherwise.
+    /// Stores the attachments to echo for a request, plus the full string of the order's current ClOrdID. The
+    /// request lacks that string if it identified the order in another way.
     fn request_attachments(
         &mut self,
         present: ClOrdId,
@@ -221,7 +231,7 @@ impl Exchange {
         all
     }
 
-    /// The order of this session that a request names.
+    /// Finds the order that a cancel or replace refers to, among the orders of the requesting session.
     #[inline(always)]
     fn find_target(
         &mut self,
@@ -263,12 +273,14 @@ impl Exchange {
         Target { slot, ..target }
     }
 
-    /// A rejection repeats the id of the request: the engine's own id of a quote means nothing to its client.
+    /// Builds the target for a quote. `cl_ord_id` is unset so that a rejection echoes the id from the
+    /// request: a quote's internal ClOrdID means nothing to the client.
     fn quote_target(&self, quote: Option<Slot>) -> Option<Target> {
         quote.map(|slot| Target { cl_ord_id: None, ..self.target(KnownOrder::Open(slot)) })
     }
 
-    /// The order of a request that has its number too. Both must name the same one, unless the ClOrdID is the usual word for none.
+    /// Resolves a request that also carries an OrderID. OrderID and OrigClOrdID must refer to the same order,
+    /// unless OrigClOrdID is the conventional placeholder `NONE`.
     #[inline(never)]
     fn numbered_target(
         &self,
@@ -309,7 +321,7 @@ impl Exchange {
         }
     }
 
-    /// Under rules 1, only the present ClOrdID names an order.
+    /// Finds an order under rules version 1, where only its current ClOrdID identifies it.
     fn present_target(&self, key: &ClOrdIdKey) -> Target {
         let order = self.cl_ord_ids.find(key).and_then(|id| match self.cl_ord_ids.get(id).state {
             ClOrdIdState::Open(slot) => Some(KnownOrder::Open(slot)),
@@ -322,7 +334,8 @@ impl Exchange {
         }
     }
 
-    /// The checks that cancel and replace have in common, after that of the session: ClOrdID, order, instrument and side.
+    /// Runs the checks common to cancel and replace, in this order: session, ClOrdID, order state, instrument
+    /// and side.
     #[inline(always)]
     fn check_target(
         &mut self,
@@ -345,7 +358,7 @@ impl Exchange {
         }
     }
 
-    /// Whether the order is open, and the one that the request describes.
+    /// Checks that the order is open and that its instrument and side match the request.
     #[inline(always)]
     fn check_order(
         &self,
@@ -361,7 +374,7 @@ impl Exchange {
         Ok(slot)
     }
 
-    /// The further checks of a replace, and what it changes.
+    /// Runs the checks specific to a replace, and computes the order's new values.
     fn check_replacement(
         &self,
         slot: Slot,
@@ -374,7 +387,7 @@ impl Exchange {
         let stays =
             |time| matches!(time, TimeInForce::Day | TimeInForce::GoodTillCancel | TimeInForce::GoodTillDate);
         let (was, is) = (own.time_in_force, terms.time_in_force);
-        // A quote is changed by a mass quote.
+        // Quotes cannot be replaced; only a mass quote can change them.
         if order.id().is_quote()
             || terms.order_type != own.order_type
             || !(was == is || stays(was) && stays(is))
@@ -492,7 +505,8 @@ impl Exchange {
         }
     }
 
-    /// `text` comes from the gateway, if that has found the request invalid. `named`: instrument, ClOrdID and OrigClOrdID as in the request.
+    /// Sends `CancelRejected`. `text` is the gateway's explanation if it found the request invalid. `named`
+    /// holds the request's instrument, ClOrdID and OrigClOrdID.
     #[inline(never)]
     fn reject_request(
         &mut self,

@@ -1,4 +1,4 @@
-//! The money of trading accounts, by account and currency.
+//! The balances of configured accounts, by account and currency.
 
 use crate::accounts::{Cash, hash};
 use crate::ledger::{GrowingIndex, GrowingList};
@@ -7,13 +7,13 @@ use memory::{prefetch, with_huge_pages};
 use std::ops::{Index, IndexMut};
 use wire::{AccountId, CurrencyId, InstrumentId};
 
-/// Balances of the accounts and currencies that there was room for at first lie in a table. Those beyond are found by a hash, so raising a
-/// limit moves none.
+/// Stores balances in a dense array sized for the initial account and currency limits. Balances beyond those
+/// limits go into a hash table, so raising a limit moves no data.
 #[derive(Clone, Debug)]
 pub(crate) struct CashTable {
-    /// By account, then currency.
+    /// The dense array, indexed by account, then currency.
     balances: Vec<Cash>,
-    /// Currencies in the table.
+    /// The number of currencies per account in `balances`.
     currencies: usize,
     further: GrowingList<FurtherBalance>,
     index: GrowingIndex,
@@ -44,16 +44,16 @@ impl CashTable {
         }
     }
 
-    /// The place in the table, if it has one.
+    /// The balance's index in the dense array; `None` if it is beyond the initial limits.
     #[inline(always)]
     pub(crate) fn position(&self, account: AccountId, currency: CurrencyId) -> Option<usize> {
         let currency = usize::from(currency.0);
-        // Both limits have fewer than 32 bits.
+        // This cannot overflow, because both factors fit in 32 bits.
         let at = (account.0 as usize).wrapping_mul(self.currencies).wrapping_add(currency);
         (currency < self.currencies && at < self.balances.len()).then_some(at)
     }
 
-    /// The balance at a [place](CashTable::position).
+    /// The balance at an index returned by [`CashTable::position`].
     #[inline(always)]
     pub(crate) fn at(&self, position: usize) -> &Cash {
         &self.balances[position]
@@ -88,7 +88,7 @@ impl CashTable {
         &mut self.further[at as usize].cash
     }
 
-    /// Starts to load a balance.
+    /// Prefetches a balance.
     #[inline]
     pub(crate) fn prefetch(&self, account: AccountId, currency: CurrencyId) {
         prefetch(&self.balances, account.0 as usize * self.currencies + usize::from(currency.0));

@@ -1,5 +1,5 @@
-//! Checks of an order's terms and of its account's risk limits. They run in a fixed order, and the first that fails is the reason of the
-//! rejection.
+//! Validation of an order's terms and of its account's risk limits. The checks have no side effects and run
+//! in a fixed order, because the first failure determines the reject reason.
 
 use crate::accounts::Holding;
 use crate::instruments::Instrument;
@@ -12,7 +12,7 @@ use wire::{Money, Nanos, Price, Qty};
 use OrderType::{Limit, Market, Stop, StopLimit};
 use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
 
-/// The terms without the fields that their order type and time in force do not use.
+/// Zeroes the fields that the order type and time in force do not use.
 pub(crate) fn normalize(requested: &Terms) -> Terms {
     let mut terms = *requested;
     terms.reserved = [0; 3];
@@ -47,7 +47,7 @@ pub(crate) fn is_unpriced_type(order_type: wire::command::OrderType) -> bool {
     matches!(order_type, Market | Stop)
 }
 
-/// The rulebook's table of order types, times in force and instructions.
+/// Whether the rulebook allows this combination of order type, time in force and instructions.
 #[inline(always)]
 pub(crate) fn is_supported_combination(terms: &Terms) -> bool {
     let time = terms.time_in_force;
@@ -139,7 +139,7 @@ pub(crate) fn check_bands(instrument: &Instrument, terms: &Terms) -> Result<(), 
     check_bands_of(instrument, terms.side, terms.price, base)
 }
 
-/// The same for a price above zero, with the collar around `base`.
+/// Checks a positive price against the instrument's bands, and against the collar around `base`.
 #[inline(always)]
 pub(crate) fn check_bands_of(
     instrument: &Instrument,
@@ -169,7 +169,7 @@ pub(crate) fn worst_price(instrument: &Instrument, terms: &Terms) -> Price {
     }
 }
 
-/// What the limits of an account are checked for: a new order, or an order as a replace would change it.
+/// The input to the risk checks: a new order, or an order as it would be after a replace.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RiskRequest {
     pub(crate) side: Side,
@@ -182,7 +182,8 @@ pub(crate) struct RiskRequest {
     pub(crate) before: Option<Qty>,
 }
 
-/// Whether the order can only bring the position nearer to zero, even if all other open orders of the account are filled.
+/// Whether the order can only bring the position nearer to zero, even if all other open orders of the account
+/// are filled.
 pub(crate) fn only_closes(holding: &Holding, request: &RiskRequest) -> bool {
     let before = i128::from(request.before.unwrap_or_default().0);
     let left = match request.side {
@@ -192,7 +193,7 @@ pub(crate) fn only_closes(holding: &Holding, request: &RiskRequest) -> bool {
     i128::from(request.open.0) <= left
 }
 
-/// Whether the limits allow the order. A limit of 0 is none.
+/// Checks the order against the account's risk limits. A limit of 0 means unlimited.
 #[inline(always)]
 pub(crate) fn check_risk_limits(
     limits: &RiskLimits,

@@ -1,11 +1,14 @@
-//! The ClOrdIDs (FIX 11) that sessions have used in the trading day: a duplicate is recognised here.
+//! The ClOrdIDs (FIX 11) that sessions have used in the trading day, for duplicate detection and order
+//! lookup.
 //!
-//! An accepted order, replace or cancel uses its ClOrdID up. A refused one does not, so that the client may correct the request and
-//! send it again under the same ClOrdID. This follows FIX practice: a ClOrdID is unique within the day over orders and requests, and
-//! OrigClOrdID (41) names the *last accepted* ClOrdID of the order. After a replace, only the new ClOrdID names the order. The old one,
-//! like that of a cancel request, redirects to it, so that a status request by an old ClOrdID still finds the order.
+//! An accepted order, replace or cancel consumes its ClOrdID. A rejected one does not, so the client may
+//! correct the request and resend it with the same ClOrdID. This follows FIX practice: a ClOrdID is unique
+//! within the day across orders and requests, and OrigClOrdID (41) is the order's *last accepted* ClOrdID.
+//! After a replace, only the new ClOrdID points directly to the order. The old one redirects to the new one,
+//! as does a cancel request's, so a status request with an old ClOrdID still finds the order.
 //!
-//! Under rules 3 the oldest ClOrdIDs are forgotten when the room is used up ([`crate::forgetting`]).
+//! Since rules version 3, the oldest ClOrdIDs are evicted when the table is nearly full
+//! ([`crate::forgetting`]).
 
 use crate::block_queue::BlockQueue;
 use crate::index::{HashIndex, Vacancy};
@@ -17,16 +20,17 @@ use wire::event::{OrderStatus, OrderView};
 use wire::{ClOrdId, InstrumentId, Notional, OrderId, Qty, Seq, SessionId};
 use zerocopy::IntoBytes;
 
-/// How many ClOrdIDs ahead the memory for new ones is loaded.
+/// The prefetch distance, in records, when appending or scanning ClOrdIDs.
 const PREFETCHED_USES: usize = 8;
 
-/// The end of a day removes so many ClOrdIDs together, whose entries of the index are loaded meanwhile.
+/// The end of day removes ClOrdIDs in batches of this size, which gives the prefetches of their index entries
+/// time to complete.
 const ENDED_TOGETHER: usize = 32;
 
-/// The most ClOrdIDs that are forgotten at a time.
+/// The maximum number of ClOrdIDs evicted in one step.
 pub(crate) const MOST_FORGOTTEN: usize = 8;
 
-/// A used ClOrdID, by its place in memory. After it was forgotten, another one can have that place.
+/// The slot index of a used ClOrdID. After eviction, the slot may be reused for another ClOrdID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ClOrdIdRef(u32);
 
@@ -42,7 +46,8 @@ pub(crate) enum ClOrdIdState {
     Open(Slot),
     /// An order that is filled, cancelled or expired.
     Closed(ClosedOrder),
-    /// It named a request, or an order before a replace. Leads to the ClOrdID that the order has now.
+    /// The ClOrdID of a cancel request, or one that a replace superseded. Following the redirects leads to
+    /// the order's current ClOrdID.
     Redirect(ClOrdIdRef),
 }
 
@@ -51,12 +56,12 @@ pub(crate) enum ClOrdIdState {
 pub(crate) struct ClosedOrder {
     pub(crate) status: OrderStatus,
     pub(crate) side: Side,
-    /// 0 if it was restored from a snapshot of version 5 or older, which lacks it.
+    /// 0 if the order was restored from a snapshot of version 5 or older, which lacks this field.
     pub(crate) instrument: InstrumentId,
 }
 
 impl ClosedOrder {
-    /// As snapshots of version 5 and older have it.
+    /// A closed order of which only the status is known, as in snapshots of version 5 and older.
     pub(crate) fn with_status(status: OrderStatus) -> Self {
         Self { status, side: Side::Buy, instrument: InstrumentId(0) }
     }
@@ -65,12 +70,13 @@ impl ClosedOrder {
 /// One used ClOrdID.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct UsedClOrdId {
-    /// The order that it named, or that its request was for.
+    /// The order that this ClOrdID identified, or that its request targeted.
     pub(crate) order: OrderId,
     pub(crate) state: ClOrdIdState,
     session: SessionId,
     cl_ord_id: ClOrdId,
-    /// Filled quantity and notional of a closed order. A [`FilledAmount`] here would be padded, and the struct outgrow a cache line.
+    /// The filled quantity and notional of a closed order. They are separate fields because the padding of a
+    /// [`FilledAmount`] would make this struct larger than a cache line.
     cum: Qty,
     notional: Notional,
 }
@@ -79,7 +85,7 @@ pub(crate) struct UsedClOrdId {
 const _: () = assert!(size_of::<UsedClOrdId>() == 64);
 
 impl UsedClOrdId {
-    /// A free place.
+    /// The contents of a free slot.
     fn none() -> Self {
         Self {
             order: OrderId(0),
@@ -92,24 +98,25 @@ impl UsedClOrdId {
     }
 }
 
-/// The place of a remembered ClOrdID.
+/// An entry in the eviction queue.
 #[derive(Clone, Copy, Debug)]
 struct Aged {
     /// The command that used the ClOrdID.
     used_at: Seq,
     id: ClOrdIdRef,
-    /// The bits of its hash that choose the bucket.
+    /// The low bits of the ClOrdID's hash, which select its index bucket.
     hash: u32,
 }
 
 const _: () = assert!(size_of::<Aged>() == 16);
 
-/// What is known of the ClOrdIDs that were forgotten in the trading day.
+/// The ClOrdID eviction watermark for the current trading day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Forgotten {
-    /// All of them were used by this command or earlier ones. It is not before the one that began the day, or rules 3.
+    /// Every evicted ClOrdID was used at or before this sequence number. It starts at the command that began
+    /// the day or activated rules version 3.
     pub(crate) up_to: Seq,
-    /// Whether there are any.
+    /// Whether any ClOrdID has been evicted today.
     pub(crate) any: bool,
 }
 
@@ -123,7 +130,7 @@ pub(crate) struct FilledAmount {
 }
 
 impl UsedClOrdId {
-    /// The filled part of its order, if that is closed.
+    /// The order's filled quantity and notional. Valid only once the order is closed.
     pub(crate) fn filled(&self) -> FilledAmount {
         FilledAmount { cum: self.cum, notional: self.notional }
     }
@@ -151,32 +158,34 @@ impl ClOrdIdKey {
     }
 }
 
-/// The hash of a session's ClOrdID.
+/// Hashes a session's ClOrdID.
 ///
-/// Clients count upwards, so ClOrdIDs that differ only in the last character come one after the other. Their entries lie in neighbouring
-/// buckets of the index, so that the next look-up mostly finds its cache line loaded.
+/// Clients usually generate ClOrdIDs from a counter, so consecutive ones mostly differ only in the last
+/// character. Such ClOrdIDs hash to the same or neighbouring buckets, so the next lookup usually hits the
+/// cache.
 #[inline(always)]
 fn hash(seed: u64, session: SessionId, cl_ord_id: &ClOrdId) -> u64 {
     let (stem, last) = split_last(cl_ord_id);
     let seed = seed ^ u64::from(session.0);
     let hash = fold(fold(stem[0] ^ seed, stem[1] ^ ODD) ^ stem[2], seed ^ ODD.rotate_left(32));
-    // The low bits choose the bucket, and the highest ones tell its ClOrdIDs apart. At most eight last characters share a bucket, in every
-    // alphabet. The digits from 0 to 4 are in one, and those from 5 to 9 in the next.
+    // The low bits select the bucket, and the high bits distinguish entries within it. At most eight values
+    // of the last character share a bucket, whatever the alphabet. Adding 3 puts the digits 0 to 4 in one
+    // bucket and 5 to 9 in the next.
     hash.wrapping_add(last.wrapping_add(3) >> 3) ^ last << 57
 }
 
 /// An odd number with well mixed bits.
 const ODD: u64 = 0x9E37_79B9_7F4A_7C15;
 
-/// Folded multiplication, as in wyhash: every bit depends on all bits of both factors. Clients do not know the seed, so they cannot
-/// choose ClOrdIDs that collide.
+/// Folded multiplication, as in wyhash: every bit depends on all bits of both factors. Clients do not know
+/// the seed, so they cannot choose ClOrdIDs that collide.
 #[inline]
 fn fold(one: u64, other: u64) -> u64 {
     let product = u128::from(one) * u128::from(other);
     product as u64 ^ (product >> 64) as u64
 }
 
-/// A ClOrdID as numbers without its last character, and that character.
+/// Splits a ClOrdID into its stem, as three words, and its last character.
 #[inline(always)]
 fn split_last(text: &ClOrdId) -> ([u64; 3], u64) {
     const { assert!(ClOrdId::MAX == 20) };
@@ -184,7 +193,7 @@ fn split_last(text: &ClOrdId) -> ([u64; 3], u64) {
     let word = |at: usize| u64::from_le_bytes(bytes[at..at + 8].try_into().expect("eight bytes of twenty"));
     let rest = u32::from_le_bytes(bytes[16..].try_into().expect("the last four of twenty"));
     let (first, second, third) = (word(0), word(8), u64::from(rest));
-    // Clients use ClOrdIDs of one length, so the processor knows the way.
+    // These branches predict well, because a client's ClOrdIDs usually have the same length.
     if third != 0 {
         let (third, last) = split_highest(third);
         ([first, second, third], last)
@@ -197,7 +206,7 @@ fn split_last(text: &ClOrdId) -> ([u64; 3], u64) {
     }
 }
 
-/// A number without its highest byte that is not zero, and that byte.
+/// Returns `word` with its highest non-zero byte cleared, and that byte.
 #[inline]
 fn split_highest(word: u64) -> (u64, u64) {
     let shift = (word | 1).ilog2() & !7;
@@ -209,21 +218,21 @@ fn split_highest(word: u64) -> (u64, u64) {
 #[derive(Clone, Debug)]
 pub(crate) struct ClOrdIdIndex {
     used: ReservedVec<UsedClOrdId>,
-    /// The places of all remembered ClOrdIDs, the oldest first.
+    /// The eviction queue: the slots of all stored ClOrdIDs, oldest first.
     ages: BlockQueue<Aged>,
-    /// Places whose ClOrdID is forgotten. The one that was freed last is still in the caches, and is used first.
+    /// Free slots. The most recently freed one is reused first, because it is still in the CPU cache.
     free: Vec<ClOrdIdRef>,
     index: HashIndex,
     limit: usize,
-    /// With fewer free places than this, the oldest ClOrdIDs are forgotten.
+    /// Eviction starts when fewer than this many slots are free.
     reserve: usize,
     pub(crate) forgotten: Forgotten,
-    /// Mixed into every hash, so that no client can choose names that collide.
+    /// Mixed into every hash, so that clients cannot craft colliding ClOrdIDs.
     pub(crate) seed: u64,
 }
 
 impl ClOrdIdIndex {
-    /// Allocates room for `limit` ClOrdIDs. `reserve`: how many places are kept free by forgetting.
+    /// Preallocates `limit` slots. `reserve` is the number of slots that eviction keeps free.
     pub(crate) fn new(limit: u32, reserve: u32) -> Self {
         let limit = limit as usize;
         Self {
@@ -238,14 +247,14 @@ impl ClOrdIdIndex {
         }
     }
 
-    /// Raises the limit, and the number of places that are kept free.
+    /// Raises the capacity and the number of slots that eviction keeps free.
     pub(crate) fn raise(&mut self, limit: u32, reserve: u32) {
         (self.limit, self.reserve) = (limit as usize, reserve as usize);
         self.used.reserve(self.limit);
         self.index.raise(self.limit);
     }
 
-    /// Moves a few entries of the index if it has grown. Returns whether there are more.
+    /// Migrates a few index entries after a resize. Returns whether any remain.
     pub(crate) fn move_index_entries(&mut self) -> bool {
         let Self { index, used, seed, .. } = self;
         let used: &[UsedClOrdId] = used;
@@ -257,7 +266,8 @@ impl ClOrdIdIndex {
         index.is_moving()
     }
 
-    /// Takes the seed from the log. It changes only while no ClOrdID is in use: the hashes of those depend on it.
+    /// Adopts the hash seed from the log, but only while the table is empty: existing entries were hashed
+    /// with the old seed.
     pub(crate) fn seed(&mut self, seed: u64) {
         if self.len() == 0 {
             self.seed = seed;
@@ -279,17 +289,17 @@ impl ClOrdIdIndex {
         self.ages.prefault(Aged { used_at: Seq(0), id: ClOrdIdRef::NONE, hash: 0 });
     }
 
-    /// How many more ClOrdIDs there is room for.
+    /// The number of free slots.
     pub(crate) fn remaining(&self) -> usize {
         self.limit - self.len()
     }
 
-    /// How many ClOrdIDs of the day are remembered.
+    /// The number of stored ClOrdIDs.
     pub(crate) fn len(&self) -> usize {
         self.ages.len()
     }
 
-    /// The earlier use of this ClOrdID, if there was one and it is not forgotten.
+    /// Finds an earlier use of this ClOrdID, unless it has been evicted.
     pub(crate) fn find(&self, key: &ClOrdIdKey) -> Option<ClOrdIdRef> {
         let same = |at: u32| {
             let used = &self.used[at as usize];
@@ -298,7 +308,7 @@ impl ClOrdIdIndex {
         self.index.find(key.hash, same).map(ClOrdIdRef)
     }
 
-    /// The same, and faster if it is at this place.
+    /// Like `find`, but tries the slot `probable` first, which avoids hashing if the hint is right.
     #[inline(always)]
     pub(crate) fn find_probable(
         &self,
@@ -318,7 +328,8 @@ impl ClOrdIdIndex {
         self.find(&self.key(session, *cl_ord_id))
     }
 
-    /// Where a ClOrdID goes that is not remembered; `None` if it is, or if there is no room.
+    /// The index position at which to insert a new ClOrdID. Returns `None` if the ClOrdID is already stored
+    /// or the table is full.
     #[inline(always)]
     pub(crate) fn vacancy(&self, session: SessionId, cl_ord_id: &ClOrdId) -> Option<Vacancy> {
         let hash = hash(self.seed, session, cl_ord_id);
@@ -326,7 +337,7 @@ impl ClOrdIdIndex {
         if self.len() < self.limit { self.index.vacancy(hash).or_else(search) } else { None }
     }
 
-    /// Whether this place has this ClOrdID of the session. The reference may be outdated.
+    /// Whether the slot `id` holds this ClOrdID of this session. `id` may be stale.
     #[inline(always)]
     fn is_at(&self, id: ClOrdIdRef, session: SessionId, cl_ord_id: &ClOrdId) -> bool {
         self.used.get(id.0 as usize).is_some_and(|used| {
@@ -342,7 +353,8 @@ impl ClOrdIdIndex {
         self.index.prefetch(hash);
     }
 
-    /// Prefetches the ClOrdID that probably has this hash, and returns its reference. Its index entry should be there.
+    /// Prefetches the record that probably has this hash, and returns its slot. Call `prefetch` earlier, so
+    /// that the index entry is already cached.
     #[inline]
     pub(crate) fn prefetch_probable(&self, hash: u64) -> ClOrdIdRef {
         let at = self.index.guess(hash);
@@ -350,7 +362,7 @@ impl ClOrdIdIndex {
         ClOrdIdRef(at)
     }
 
-    /// The order that a ClOrdID names, if it is open. The reference may be outdated.
+    /// The open order that this ClOrdID points directly to, if any. `id` may be stale.
     #[inline]
     pub(crate) fn open_slot(&self, id: ClOrdIdRef) -> Option<Slot> {
         match self.used.get(id.0 as usize)?.state {
@@ -363,8 +375,8 @@ impl ClOrdIdIndex {
         &self.used[id.0 as usize]
     }
 
-    /// The ClOrdID that the order has now: follows redirects, and shortens them for the next time. `None` if the order has ended and
-    /// its last ClOrdID is forgotten.
+    /// Follows redirects to the order's current ClOrdID, compressing the path for later lookups. Returns
+    /// `None` if the order has ended and its last ClOrdID has been evicted.
     #[inline]
     pub(crate) fn resolve(&mut self, from: ClOrdIdRef) -> Option<ClOrdIdRef> {
         match self.get(from).state {
@@ -377,8 +389,9 @@ impl ClOrdIdIndex {
         let order = self.get(from).order;
         let mut last = from;
         while let ClOrdIdState::Redirect(next) = self.get(last).state {
-            // The place of a forgotten ClOrdID is free or has one of another order. An order's ClOrdIDs are forgotten in the order of
-            // their use, so those between this one and the present one are there.
+            // If the target was evicted, its slot is now free or belongs to another order. An order's
+            // ClOrdIDs are evicted in order of use, so the links between this ClOrdID and the current one
+            // cannot be missing.
             if self.used.get(next.0 as usize).is_none_or(|used| used.order != order) {
                 return None;
             }
@@ -392,7 +405,8 @@ impl ClOrdIdIndex {
         Some(last)
     }
 
-    /// Points every redirect to the ClOrdID that its order has now; false if that of an order is missing.
+    /// Points every redirect at its order's current ClOrdID. Returns false if any of those ClOrdIDs is
+    /// missing.
     pub(crate) fn link_redirects(&mut self) -> bool {
         let is_redirect = |used: &UsedClOrdId| matches!(used.state, ClOrdIdState::Redirect(_));
         let mut orders: Vec<(OrderId, ClOrdIdRef)> = Vec::new();
@@ -428,14 +442,14 @@ impl ClOrdIdIndex {
         self.used[id.0 as usize].state = state;
     }
 
-    /// Keeps what is left to know of an order that is filled, cancelled or expired.
+    /// Records the final state of a filled, cancelled or expired order under its ClOrdID.
     pub(crate) fn close(&mut self, id: ClOrdIdRef, status: OrderStatus, order: &OrderView) {
         let closed = ClosedOrder { status, side: order.terms.side, instrument: order.terms.instrument };
         let used = &mut self.used[id.0 as usize];
         (used.state, used.cum, used.notional) = (ClOrdIdState::Closed(closed), order.cum, order.notional);
     }
 
-    /// A bust or correction has changed what was filled of a closed order.
+    /// Updates a closed order's status and filled amount after a bust or correction.
     pub(crate) fn amend_closed(&mut self, id: ClOrdIdRef, status: OrderStatus, filled: FilledAmount) {
         let used = &mut self.used[id.0 as usize];
         if let ClOrdIdState::Closed(closed) = &mut used.state {
@@ -444,7 +458,8 @@ impl ClOrdIdIndex {
         }
     }
 
-    /// Adds to a closed order what its own record in a snapshot lacks; `None` if the order is not closed.
+    /// Restores the fields of a closed order that a snapshot stores apart from its ClOrdID record. Returns
+    /// `None` if the order is not closed.
     pub(crate) fn restore_closed(
         &mut self,
         number: u32,
@@ -459,8 +474,8 @@ impl ClOrdIdIndex {
         Some(())
     }
 
-    /// Adds a ClOrdID that [`ClOrdIdIndex::find`] did not find, used by the command `used_at`. There must be
-    /// [room](ClOrdIdIndex::remaining).
+    /// Adds a ClOrdID that [`ClOrdIdIndex::find`] did not find. `used_at` is the command that used it. There
+    /// must be a [free slot](ClOrdIdIndex::remaining).
     #[inline(always)]
     pub(crate) fn insert(
         &mut self,
@@ -473,7 +488,7 @@ impl ClOrdIdIndex {
         self.insert_at(Vacancy::anywhere(key.hash), (key.session, &key.cl_ord_id), order, state, used_at)
     }
 
-    /// The same where a [vacancy](ClOrdIdIndex::vacancy) was found.
+    /// Inserts a ClOrdID at the position that [`ClOrdIdIndex::vacancy`] returned.
     #[inline(always)]
     pub(crate) fn insert_at(
         &mut self,
@@ -498,9 +513,9 @@ impl ClOrdIdIndex {
         } else {
             let at = self.used.len();
             self.used.push_with(used);
-            // The processor's own prefetcher stops at each page.
+            // Prefetch explicitly, because the hardware prefetcher stops at page boundaries.
             prefetch(&self.used, at.wrapping_add(PREFETCHED_USES));
-            // The limit is a u32.
+            // The cast is lossless, because the capacity is a `u32`.
             ClOrdIdRef(at as u32)
         };
         self.ages.push_back(Aged { used_at, id, hash: vacancy.hash as u32 });
@@ -508,16 +523,16 @@ impl ClOrdIdIndex {
         id
     }
 
-    // Forgetting; see [`crate::forgetting`].
+    // Eviction; see [`crate::forgetting`].
 
-    /// Whether so few places are free that ClOrdIDs must be forgotten.
+    /// Whether so few slots are free that eviction must run.
     #[inline]
     pub(crate) fn is_short(&self) -> bool {
         self.limit.wrapping_sub(self.len()) < self.reserve && self.len() > 0
     }
 
-    /// Looks at the oldest ClOrdIDs, at most [`MOST_FORGOTTEN`]. The present one of an open order becomes the youngest, any other is
-    /// forgotten. `lost` is told each open order that has lost an earlier ClOrdID by that.
+    /// Evicts the `count` oldest ClOrdIDs, at most [`MOST_FORGOTTEN`]. An open order's current ClOrdID moves
+    /// to the back of the queue instead. Calls `lost` for each open order that loses a former ClOrdID.
     #[inline(never)]
     pub(crate) fn forget_oldest(&mut self, count: usize, mut lost: impl FnMut(Slot)) {
         for _ in 0..count {
@@ -526,7 +541,8 @@ impl ClOrdIdIndex {
                 lost(slot);
             }
         }
-        // The next call finds all that it needs, and the one after it what leads there.
+        // Prefetch in two stages: index buckets and redirect targets for the next call, and the records
+        // themselves for the call after that.
         let upcoming = self.ages.front(2 * MOST_FORGOTTEN);
         let (next, later) = upcoming.split_at(upcoming.len() / 2);
         for aged in next {
@@ -538,7 +554,8 @@ impl ClOrdIdIndex {
         later.iter().for_each(|aged| prefetch(&self.used, aged.id.0 as usize));
     }
 
-    /// See [`ClOrdIdIndex::forget_oldest`]. Returns the open order that has lost an earlier ClOrdID.
+    /// Evicts or requeues one entry for [`ClOrdIdIndex::forget_oldest`]. If it was a former ClOrdID of an
+    /// open order, returns that order.
     #[inline(always)]
     fn pass(&mut self, aged: Aged) -> Option<Slot> {
         let Aged { used_at, id, .. } = aged;
@@ -555,7 +572,7 @@ impl ClOrdIdIndex {
         earlier
     }
 
-    /// Frees the place of a ClOrdID that was taken from the queue.
+    /// Frees the slot of a ClOrdID that has been popped from the eviction queue.
     #[inline(always)]
     fn remove(&mut self, Aged { id, hash, .. }: Aged) {
         self.index.remove(hash.into(), id.0);
@@ -564,18 +581,19 @@ impl ClOrdIdIndex {
         self.free.push(id);
     }
 
-    /// When the remembered ClOrdIDs were used, the oldest first. What was used before the last forgotten one counts as used with it.
+    /// The sequence number at which each stored ClOrdID was used, in queue order. Values below the eviction
+    /// watermark are raised to it.
     pub(crate) fn uses(&self) -> impl Iterator<Item = Seq> + Clone {
         self.ages.iter().map(|aged| aged.used_at.max(self.forgotten.up_to))
     }
 
-    /// Takes from a snapshot when a ClOrdID was used.
+    /// Restores, from a snapshot, the sequence number at which a ClOrdID was used.
     pub(crate) fn restore_use(&mut self, number: usize, used_at: Seq) -> Option<()> {
         self.ages.get_mut(number)?.used_at = used_at;
         Some(())
     }
 
-    /// Forgets all ClOrdIDs but those that open orders have or had. Those stay where they are.
+    /// Removes all ClOrdIDs except the current and former ones of open orders, which keep their slots.
     pub(crate) fn end_day(&mut self) {
         let mut ended = Vec::with_capacity(ENDED_TOGETHER);
         for left in (0..self.len()).rev() {
@@ -634,7 +652,7 @@ mod tests {
         assert_eq!((index.len(), index.remaining()), (1, 7));
     }
 
-    /// An order that was replaced again and again, each time under the next ClOrdID.
+    /// Simulates an order that is replaced repeatedly, taking each ClOrdID in `texts` in turn.
     fn replaced(index: &mut ClOrdIdIndex, order: u64, texts: &[&str]) -> Vec<ClOrdIdRef> {
         let mut ids: Vec<ClOrdIdRef> = Vec::new();
         for text in texts {
@@ -721,7 +739,8 @@ mod tests {
             }
             let most = buckets.values().max().copied();
             assert!(most <= Some(15), "{most:?} ClOrdIDs begin in the same bucket");
-            // An encoded ClOrdID can end with a zero, and then have the hash of another one.
+            // Allow a few collisions: an encoded ClOrdID that ends in a zero byte can share its hash with
+            // another.
             assert!(hashes.len() > 19_900, "{} different hashes", hashes.len());
         }
     }
@@ -749,7 +768,8 @@ mod tests {
         }
     }
 
-    /// What the index should hold, the oldest first: the order, whether it is open, and the command.
+    /// The expected contents of the index, oldest first: order id, whether the order is open, and sequence
+    /// number of use.
     type Expected = Vec<(u64, bool, u64)>;
 
     fn check_against(index: &ClOrdIdIndex, expected: &Expected, forgotten: u64) {
@@ -765,7 +785,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-        /// Each step forgets some ClOrdIDs, closes an order, and enters one.
+        /// Each step evicts some ClOrdIDs, closes an order, and enters a new one.
         #[test]
         fn the_oldest_cl_ord_ids_are_forgotten_and_those_of_open_orders_stay(
             steps in prop::collection::vec((0_usize..4, 0_usize..30, any::<bool>()), 1..200)
@@ -813,7 +833,7 @@ mod tests {
         assert_eq!(index.resolve(request), Some(order[1]));
         index.forget_oldest(1, |_| {});
         assert_eq!(index.resolve(request), None);
-        // Another order gets the free place.
+        // Another order reuses the freed slot.
         replaced(&mut index, 7, &["c", "d", "e"]);
         assert_eq!((index.resolve(request), index.get(request).order), (None, OrderId(5)));
     }

@@ -1,4 +1,5 @@
-//! Busts and corrections of trades. From rules 2 on, they also change the filled quantity and the status of the orders.
+//! Trade busts and corrections. Since rules version 2, they also update the filled quantity and status of
+//! both orders.
 
 use crate::cl_ord_ids::{ClOrdIdState, ClosedOrder, FilledAmount};
 use crate::debts::report_debts;
@@ -16,10 +17,11 @@ use wire::{ClOrdId, CommandKind, Notional, Price, Qty};
 /// Price and quantity of an execution; both 0 after a bust.
 pub(crate) type PriceQty = (Price, Qty);
 
-/// The filled amount after one execution was exchanged for another.
+/// The filled amount after replacing the execution `was` with `is`.
 fn amended(filled: FilledAmount, was: PriceQty, is: PriceQty) -> FilledAmount {
     let value = |(price, qty): PriceQty| u128::from(qty.0) * u128::from(price.0.unsigned_abs());
-    // A change under rules 1 has not changed the order, so that more can be subtracted than there is.
+    // Saturate, because a correction under rules version 1 did not update the order, so `was` can exceed the
+    // order's recorded fills.
     let cum = filled.cum.0.saturating_sub(was.1.0) + is.1.0;
     let notional = filled.notional.0.saturating_sub(value(was)) + value(is);
     FilledAmount { cum: Qty(cum), notional: Notional(notional) }
@@ -108,8 +110,9 @@ impl Exchange {
         self.record_debts(&debts, act, context);
     }
 
-    /// Reverses a trade and, for a correction, settles it with other terms. Returns the trade as it is then, and the debts that this
-    /// leaves. If the command accepts none of those, it is rejected.
+    /// Reverses a trade and, for a correction, settles it again on the new terms. Returns the updated trade
+    /// and any resulting debts. If there are debts and the command carries `UnlessDebt`, rolls back, rejects
+    /// the command and returns `None`.
     fn settle_again(
         &mut self,
         was: &Trade,
@@ -136,7 +139,7 @@ impl Exchange {
         None
     }
 
-    /// Changes the order of one side, and puts its present ClOrdID into the report.
+    /// Amends the order on one side of the trade, and puts its current ClOrdID into the report.
     fn change_execution(&mut self, was: &Trade, report: &mut TradeSide, is: PriceQty) -> ExecutionChange {
         let party = *was.party(report.side);
         let (order, cl_ord_id) = self.amend_order(&party, (was.price, was.qty), is);
@@ -170,10 +173,10 @@ impl Exchange {
         }
     }
 
-    /// The order of one side of a trade; `None` if it has ended and is forgotten.
+    /// Finds the order on one side of a trade. Returns `None` if the order has ended and been evicted.
     fn find_order_of(&mut self, party: &TradeParty) -> Option<KnownOrder> {
         let key = self.cl_ord_ids.key(party.session, party.cl_ord_id);
-        // Another order can have the ClOrdID by now, if it was forgotten.
+        // Check the order id too: if the ClOrdID was evicted, another order may have reused it.
         let id = self.cl_ord_ids.find(&key).filter(|id| self.cl_ord_ids.get(*id).order == party.order);
         match id {
             Some(id) => self.known_order(id),
@@ -181,8 +184,9 @@ impl Exchange {
         }
     }
 
-    /// Changes an execution from `was` to `is`. The open quantity stays, so the order's quantity changes with the filled one.
-    /// Returns its new state, and its present ClOrdID. Of an order that is forgotten, only this execution is known.
+    /// Changes one of an order's executions from `was` to `is`. The open quantity stays the same, so the
+    /// total quantity follows the filled quantity. Returns the order's new state and current ClOrdID. For an
+    /// evicted order, that state reflects only this execution.
     pub(crate) fn amend_order(
         &mut self,
         party: &TradeParty,
@@ -203,7 +207,7 @@ impl Exchange {
                 let closed = *self.cl_ord_ids.get(id);
                 let filled = amended(closed.filled(), was, is);
                 let status = self.order_state(order).status;
-                // Less is filled than was ordered, and nothing is open: that counts as cancelled.
+                // An order that is no longer completely filled, but has nothing open, counts as cancelled.
                 let short = status == OrderStatus::Filled && is.1 < was.1;
                 let status = if short { OrderStatus::Cancelled } else { status };
                 self.cl_ord_ids.amend_closed(id, status, filled);

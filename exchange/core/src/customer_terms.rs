@@ -1,7 +1,7 @@
-//! What customers may use of the tables that all share, and the limits that they have by default. Rules 7.
+//! Customers' quotas of the shared tables, and their default risk limits. Since rules version 7.
 //!
-//! A customer is a participant that an operator has created while the exchange ran. Beside its share, the dynamic threshold of each
-//! table holds: it gets no more than is still free.
+//! A customer is a participant that an operator created at runtime. In addition to its quota, each table's
+//! dynamic threshold applies: a customer never gets more slots than remain free.
 
 use crate::exchange::{CommandContext, Exchange};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,7 @@ use wire::{AccountId, InstrumentId, Money, ParticipantId, Qty};
 /// What operators have set for customers.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CustomerSettings {
-    /// The defaults are those of participant 0.
+    /// The terms of each customer. The entry for participant 0 holds the defaults.
     pub(crate) terms: BTreeMap<ParticipantId, CustomerTerms>,
     pub(crate) limits: BTreeMap<InstrumentId, RiskLimits>,
 }
@@ -41,7 +41,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// The account with which a customer was created; `None` for other participants, and before rules 7.
+    /// The account that was created with a customer; `None` for other participants, and before rules
+    /// version 7.
     #[inline(always)]
     pub(crate) fn first_account(&self, participant: ParticipantId) -> Option<AccountId> {
         let found = (participant.0 >= FIRST_CREATED).then(|| self.accounts.participant(participant))??;
@@ -60,7 +61,8 @@ impl Exchange {
         set(customer).or(set(ParticipantId(0))).or(CustomerTerms::INITIAL)
     }
 
-    /// The self-trade prevention of an order that asks for this one. It needs a participant.
+    /// The effective self-trade prevention mode: the order's own (`asked`), or the customer's default if the
+    /// order requests none. Orders without a participant get no prevention.
     #[inline(always)]
     pub(crate) fn self_trade_of(&self, participant: ParticipantId, asked: SelfTrade) -> SelfTrade {
         match asked {
@@ -70,7 +72,7 @@ impl Exchange {
         }
     }
 
-    /// Whether the participant's orders may make another holding.
+    /// Whether the participant's quota allows an order to create another holding.
     pub(crate) fn has_share_of_holdings(&self, participant: ParticipantId) -> bool {
         self.customer_terms(participant).is_none_or(|terms| {
             let taken = self.accounts.holdings_of(participant);
@@ -92,8 +94,9 @@ impl Exchange {
             && self.customer_terms(participant).is_none_or(|terms| holds.taken(participant) < terms.holds)
     }
 
-    /// The limits of an account that has none of its own, and whether they let it trade: sums are limited for each account, so a customer
-    /// could escape such a limit by opening another one.
+    /// Returns the default risk limits for an account without its own, and whether the account may trade
+    /// under them. Cumulative limits apply per account, so if any is set, only the customer's first account
+    /// may trade. Otherwise the customer could evade them by opening another account.
     pub(crate) fn default_limits(
         &self,
         (account, owner): (AccountId, ParticipantId),
@@ -107,7 +110,8 @@ impl Exchange {
         (limits, account == first || !has_sums)
     }
 
-    /// Rules 7 begin. Earlier states do not say who is a customer: it has a number of those, and no account of the configuration.
+    /// Identifies existing customers when rules version 7 is activated, since earlier versions do not record
+    /// them. A customer has an id in the runtime range, an opened account, and no configured account.
     pub(crate) fn find_customers(&mut self, context: &mut CommandContext<'_>) {
         let configured: BTreeSet<_> =
             self.accounts.accounts.iter().flatten().map(|found| found.participant).collect();
@@ -120,7 +124,8 @@ impl Exchange {
         self.accounts.count_holdings();
         for (participant, (account, name)) in first {
             self.make_customer(participant, account, name);
-            // One that needs more than the defaults today must be able to grow until an operator looks.
+            // A customer that already uses more than half of a default quota gets twice its usage, so that it
+            // can keep growing until an operator reviews it.
             let (initial, twice) =
                 (CustomerTerms::INITIAL, |taken: u32, share| if 2 * taken > share { 2 * taken } else { 0 });
             let terms = CustomerTerms {

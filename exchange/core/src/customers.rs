@@ -1,5 +1,5 @@
-//! Participants, accounts and sessions that operators create while the exchange runs. The exchange chooses their numbers, and raises
-//! its limits of numbers for them. Rules 6.
+//! Participants, accounts and sessions that operators create at runtime. The exchange assigns their ids and
+//! raises its capacity limits as needed. Since rules version 6.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::keys::Key;
@@ -18,10 +18,11 @@ use wire::{
     ParticipantName, SessionId,
 };
 
-/// The limit of holdings grows with the customers, so that it is half full if each has so many.
+/// The holdings limit is raised automatically to provide at least this many holdings per customer.
 const HOLDINGS_PER_CUSTOMER: u32 = 4;
 
-/// The next free number, if `used` numbers are in use and they must be below `most`.
+/// The id for the next participant or session created at runtime. `used` is one more than the highest id in
+/// use. Fails if the id would reach `most`.
 fn next_number(used: usize, most: u32) -> Result<u32, RejectReason> {
     let number = u32::try_from(used).unwrap_or(u32::MAX).max(FIRST_CREATED);
     if number < most { Ok(number) } else { Err(RejectReason::BookFull) }
@@ -35,7 +36,8 @@ impl Exchange {
             if !name.is_empty() && ParticipantName::new(name.as_bytes()) != Ok(name) {
                 return Err(RejectReason::OutOfRange);
             }
-            // Participant 0 has no account, like the new one, for which there may be no room yet.
+            // The new participant's id may still be beyond the tables' capacity, so check on behalf of
+            // participant 0, which has no accounts either.
             self.check_account_for(ParticipantId(0), account, context)?;
             key.iter().try_for_each(|key| self.check_new_key(key, context.timestamp))?;
             Ok(ParticipantId(number))
@@ -91,7 +93,8 @@ impl Exchange {
         let owner =
             self.find_opened(&name).and_then(|found| Some((found, self.accounts.terms(found)?.participant)));
         if let Some((found, owner)) = owner.filter(|_| self.rules.isolates_customers()) {
-            // A sign-up service takes a repetition for success, and sends the customer's money to this name.
+            // Return `AlreadyDefined` only for a true retry. A sign-up service treats it as success, and
+            // would send the customer's money to this account.
             let is_repeated = if participant == ParticipantId(0) {
                 self.first_account(owner) == Some(found)
             } else {
@@ -155,7 +158,9 @@ impl Exchange {
         self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant)?;
         let mut sessions = (0..).map(SessionId).zip(self.sessions.iter()).take(self.sessions.used());
         if let Some((session, found)) = sessions.find(|(_, found)| found.comp_id == comp_id) {
-            // Its missed reports are of one participant and one version. A session of the configuration has its password in a file.
+            // An update may not change the participant or the protocol version, because the session's
+            // undelivered reports depend on both. A configured session cannot be updated here, because its
+            // password is in a file.
             let is_same = found.participant == participant
                 && self.sessions.logins.get(&session).is_some_and(|before| before.version == login.version);
             return if is_same { Ok(session) } else { Err(RejectReason::AlreadyDefined) };

@@ -1,4 +1,5 @@
-//! Debts: a bust or correction takes money or shares back also where they are spent. Rules 7.
+//! Tracks debts, which arise when a bust or correction claws back money or shares that were already spent.
+//! Since rules version 7.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::trades::Trade;
@@ -7,11 +8,12 @@ use wire::operators::{Balance, Debt};
 use wire::{AttachmentKind, CurrencyId, InstrumentId};
 use zerocopy::IntoBytes;
 
-/// What the accounts of a trade have available of all that it has moved.
+/// The available amount of each balance that a trade affects, for both accounts.
 pub(crate) struct Available(Vec<(Balance, i128)>);
 
 impl Exchange {
-    /// Nothing where short sales are allowed and no money is checked.
+    /// Captures the available balances that a trade affects. The result is empty if the instrument does not
+    /// check funds, since short positions are then allowed.
     pub(crate) fn available_around(&self, trade: &Trade) -> Available {
         let market = self.instruments.get(trade.instrument).map(|found| found.market);
         let Some(market) = market.filter(|market| market.is_funded() && self.rules.reports_debts()) else {
@@ -47,7 +49,8 @@ impl Exchange {
         before.iter().filter_map(debt).collect()
     }
 
-    /// Remembers the debts of a bust or correction, and forgets those that are paid.
+    /// Records and reports the debts from a bust or correction, and drops earlier debts that have been
+    /// repaid.
     pub(crate) fn record_debts(
         &mut self,
         debts: &[Debt],
@@ -57,7 +60,8 @@ impl Exchange {
         let unpaid = self.debts.iter().copied().filter(|balance| self.available_of(*balance) < 0);
         self.debts = unpaid.chain(debts.iter().map(|debt| debt.of)).collect();
         if !debts.is_empty() {
-            // The other events go to the two sides, and neither may see the other's balances.
+            // Report debts in a separate event. The other events go to the buyer and the seller, who must not
+            // see each other's balances.
             self.announce_unchanged_limit(act, context);
             report_debts(debts, context);
         }
@@ -70,7 +74,7 @@ impl Exchange {
     }
 }
 
-/// Adds them to the last event.
+/// Attaches the debts to the last event.
 pub(crate) fn report_debts(debts: &[Debt], context: &mut CommandContext<'_>) {
     context.events.change_last(|attached| attached.add_bytes(AttachmentKind::Debts, debts.as_bytes()));
 }

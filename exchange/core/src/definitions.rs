@@ -1,5 +1,5 @@
-//! The definitions of everything that exists, as events: a gateway that begins with a snapshot reads these instead of all earlier
-//! events.
+//! The current reference data, encoded as events. A gateway that starts from a snapshot reads these instead
+//! of replaying all earlier events.
 
 use crate::exchange::Exchange;
 use wire::auction::PriceControls;
@@ -16,9 +16,10 @@ use wire::{
 };
 
 impl Exchange {
-    /// The encoded events, one behind the other. A reader knows as much from them as from all events up to here: nothing is
-    /// defined twice, and of changed settings only the present value is reported. All have the number of the last event, which is
-    /// the one before `next`. Their cause is the last command, at the position `cause`.
+    /// Returns the reference data as concatenated, encoded events. They give a reader the same definitions as
+    /// the full history, but each item appears once, with its current settings. All carry the number of the
+    /// last real event (`next - 1`), and give the last command, at position `cause`, as their originating
+    /// command.
     #[must_use]
     pub fn definitions(&self, cause: Position, timestamp: Nanos, next: Outbound) -> Vec<u8> {
         let metadata = EventMetadata {
@@ -46,7 +47,7 @@ impl Exchange {
         }
         let participants = (0..).map(ParticipantId).zip(self.accounts.participants.iter());
         for (participant, _) in participants.filter(|(_, found)| has_settings && found.is_some()) {
-            // The state does not keep its name.
+            // The engine does not store participant names.
             let name = ParticipantName::default();
             write_event(&mut to, metadata, &ParticipantDefined { participant, reserved: [0; 4], name });
         }

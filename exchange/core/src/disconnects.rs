@@ -1,5 +1,5 @@
-//! Cancel on disconnect: which sessions' orders are cancelled after their client has disconnected or has let its deadline pass, and when.
-//! The log is the clock.
+//! Cancel on disconnect and dead man's switches. Both schedule the cancellation of a session's orders.
+//! Deadlines are measured by the log's timestamps, so all replicas cancel at the same command.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::mass_cancel::OrderScope;
@@ -15,7 +15,7 @@ use wire::{Nanos, SessionId};
 pub struct CancelOnDisconnectState {
     /// What the client asked for at its last logon; `NEVER` once it is logged out.
     pub rule: CancelOnDisconnect,
-    /// The client is gone, and its orders are cancelled at this time.
+    /// When the session's orders will be cancelled. Set only after the client has gone.
     pub due: Option<Nanos>,
 }
 
@@ -23,16 +23,19 @@ pub struct CancelOnDisconnectState {
 #[deprecated(note = "renamed to `CancelOnDisconnectState`")]
 pub type Departure = CancelOnDisconnectState;
 
-/// A dead man's switch: whose orders it cancels, and the session that has armed it as its own, or 0.
+/// Identifies a dead man's switch: the session whose orders it cancels, and the agent session that armed it
+/// as a private switch (0 for the shared switch).
 pub(crate) type Switch = (SessionId, SessionId);
 
-/// The states of all sessions, indexed by number.
+/// The cancel-on-disconnect state of all sessions, indexed by session id.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disconnects {
     states: Registry<CancelOnDisconnectState>,
-    /// The dead man's switches that are armed: when the orders are cancelled, and the delay that was asked for.
+    /// The dead man's switches that are armed: when the orders are cancelled, and the delay that was asked
+    /// for.
     pub(crate) deadlines: BTreeMap<Switch, (Nanos, Nanos)>,
-    /// No cancel is due before this time. It may be too early: then the check finds nothing.
+    /// A lower bound on the time of the next scheduled cancel. A value that is too early only causes a
+    /// needless check.
     next: Option<Nanos>,
 }
 
@@ -45,7 +48,7 @@ impl Disconnects {
         }
     }
 
-    /// Raises the limit of the session numbers.
+    /// Raises the upper limit on session ids.
     pub(crate) fn raise(&mut self, limit: u32) {
         self.states.raise(limit);
     }
@@ -58,14 +61,15 @@ impl Disconnects {
         self.states.iter()
     }
 
-    /// Takes a state from a snapshot; `None` if the session number is out of range.
+    /// Restores a session's state from a snapshot. Returns `None` if the session id is out of range.
     pub(crate) fn restore(&mut self, session: SessionId, known: CancelOnDisconnectState) -> Option<()> {
         *self.states.get_mut(session.0 as usize)? = known;
         self.schedule(known.due);
         Some(())
     }
 
-    /// `is_connected` is false if the gateway will refuse the logon: then a pending cancel stays.
+    /// Stores the logon's cancel-on-disconnect rule and clears any pending cancel. If the gateway will reject
+    /// the logon, `is_connected` is false and the cancel stays pending.
     pub(crate) fn log_on(&mut self, session: SessionId, rule: CancelOnDisconnect, is_connected: bool) {
         let rule = match rule.when {
             CancelWhen::Never => CancelOnDisconnect::NEVER,
@@ -83,13 +87,14 @@ impl Disconnects {
             LogoutReason::Requested => matches!(rule.when, CancelWhen::LoggedOut | CancelWhen::Gone),
             LogoutReason::Disconnected | LogoutReason::Gateway => covers_lost_connections(rule),
         };
-        // A silent gateway may have started the delay already.
+        // Keep an existing deadline: the countdown may have started when the gateway was reported silent.
         let due = due.or_else(|| cancels.then(|| now.saturating_add(rule.after())));
         *state = CancelOnDisconnectState { rule: CancelOnDisconnect::NEVER, due };
         self.schedule(due);
     }
 
-    /// The session's orders are cancelled at `due`, which was `delay` after the request. A delay of 0 disarms the switch.
+    /// Arms a dead man's switch to fire at `due`, which is `delay` after the request. A delay of 0 disarms
+    /// it.
     pub(crate) fn set_deadline(&mut self, switch: Switch, due: Nanos, delay: Nanos) {
         if delay == Nanos(0) {
             self.deadlines.remove(&switch);
@@ -99,7 +104,7 @@ impl Disconnects {
         }
     }
 
-    /// The time goes back to `now`. No cancel waits longer than its delay from here on.
+    /// After the clock was set back to `now`, caps each pending cancel at `now` plus its delay.
     pub(crate) fn reset_time(&mut self, now: Nanos) {
         for (_, state) in self.states.iter_mut() {
             state.due = state.due.map(|due| due.min(now.saturating_add(state.rule.after())));
@@ -108,7 +113,7 @@ impl Disconnects {
         self.next = self.next.map(|next| next.min(now));
     }
 
-    /// The clients of these gateway instances have lost their connection.
+    /// Starts the cancel-on-disconnect countdown for sessions whose gateway instance matches `lost`.
     fn lose_connections(&mut self, sessions: &Sessions, now: Nanos, lost: impl Fn(&Owner) -> bool) {
         let mut next = None;
         for (state, session) in with_sessions(&mut self.states, sessions) {
@@ -123,7 +128,8 @@ impl Disconnects {
         self.schedule(next);
     }
 
-    /// The clients of this gateway instance are still connected after all.
+    /// Clears the pending cancels of a gateway instance's sessions, because the gateway turned out to be
+    /// alive.
     fn restore_connections(&mut self, sessions: &Sessions, found: Owner) {
         for (state, session) in with_sessions(&mut self.states, sessions) {
             if session.owner == Some(found) {
@@ -136,7 +142,7 @@ impl Disconnects {
         self.next = [self.next, due].into_iter().flatten().min();
     }
 
-    /// Forgets the cancels that were due by now.
+    /// Removes the deadlines that have passed, and recomputes the next one.
     fn clear_due(&mut self, now: Nanos) {
         self.deadlines.retain(|_, (due, _)| *due > now);
         self.next = self.deadlines.values().map(|(due, _)| *due).min();
@@ -169,7 +175,7 @@ impl Disconnects {
 }
 
 impl Exchange {
-    /// Cancels the orders of all sessions for which a cancel is due, in the order of their numbers.
+    /// Cancels the orders of all sessions whose deadline has passed, by ascending order id.
     #[inline]
     pub(crate) fn cancel_disconnected(&mut self, context: &mut CommandContext<'_>) {
         if self.disconnects.is_any_due(context.timestamp) {
@@ -194,7 +200,7 @@ impl Exchange {
         self.disconnects.clear_due(now);
     }
 
-    /// The owner of a session has ended it.
+    /// Applies cancel on disconnect after the owning gateway has ended a session.
     pub(crate) fn end_connection(
         &mut self,
         session: SessionId,
@@ -206,7 +212,8 @@ impl Exchange {
         self.cancel_disconnected(context);
     }
 
-    /// The clients of these gateway instances have lost their connection.
+    /// Treats the clients of all gateway instances that match `lost` as disconnected: starts their
+    /// countdowns, and pulls their quotes if they asked for that.
     fn lose_connections(&mut self, context: &mut CommandContext<'_>, lost: impl Fn(&Owner) -> bool) {
         self.disconnects.lose_connections(&self.sessions, context.timestamp, &lost);
         for session in self.protections.on_disconnect.clone() {
@@ -216,14 +223,16 @@ impl Exchange {
         }
     }
 
-    /// A gateway has restarted: clients that were logged on through its earlier instances have lost their connection.
+    /// A gateway has restarted: clients that were logged on through its earlier instances have lost their
+    /// connection.
     pub(crate) fn lose_earlier_incarnations(&mut self, context: &mut CommandContext<'_>) {
         let Owner { gateway, incarnation } = context.sender;
         self.lose_connections(context, |owner| owner.gateway == gateway && owner.incarnation < incarnation);
         self.cancel_disconnected(context);
     }
 
-    /// A gateway is silent, or is heard again.
+    /// Starts cancel on disconnect for a gateway's sessions when the gateway is reported silent, or calls it
+    /// off when the gateway is back.
     pub(crate) fn set_gateway_presence(
         &mut self,
         command: &GatewayPresence,

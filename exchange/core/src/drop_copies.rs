@@ -17,7 +17,7 @@ pub(crate) enum DropCopySource {
 }
 
 impl DropCopySource {
-    /// As commands and events name it.
+    /// The scope and subject id that represent this source in commands and events.
     pub(crate) fn scope(self) -> (MassScope, u32) {
         match self {
             Self::Session(SessionId(of)) => (MassScope::Session, of),
@@ -27,15 +27,15 @@ impl DropCopySource {
     }
 }
 
-/// Subscriptions that there is room for before a buffer must grow.
+/// The number of subscriptions to preallocate.
 const INITIAL_CAPACITY: usize = 1_024;
 
 /// All drop copy subscriptions.
 #[derive(Clone, Debug)]
 pub(crate) struct DropCopies {
-    /// The source, and a session that receives copies; sorted.
+    /// Sorted `(source, recipient)` pairs.
     subscriptions: Vec<(DropCopySource, SessionId)>,
-    /// Where each source is in that list.
+    /// Each source's range within `subscriptions`.
     ranges: HashMap<DropCopySource, Range<usize>, FxBuildHasher>,
     /// The sessions that receive any copies.
     recipients: HashSet<SessionId, FxBuildHasher>,
@@ -100,8 +100,8 @@ impl DropCopies {
         self.ranges.get(&of).map_or(&[], |range| &self.subscriptions[range.clone()])
     }
 
-    /// The recipients of a report that belongs to all these sources, sorted and without duplicates. The caller returns the buffer with
-    /// [`DropCopies::return_buffer`].
+    /// The recipients of a report that belongs to all these sources, sorted and without duplicates. The
+    /// caller returns the buffer with [`DropCopies::return_buffer`].
     pub(crate) fn recipients_of(&mut self, sources: [Option<DropCopySource>; 3]) -> Vec<SessionId> {
         let mut buffer = std::mem::take(&mut self.buffer);
         for source in sources.into_iter().flatten() {

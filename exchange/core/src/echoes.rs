@@ -1,9 +1,10 @@
-//! The attachments that orders came with, which every event about them repeats. A trade keeps those of its orders, for a bust.
+//! Reference-counted storage for orders' attachments, which are echoed in every event about the order. A
+//! trade holds references too, so that a bust can echo them after the orders have ended.
 
 use wire::attachment::Attachment;
 use wire::{AttachmentBuffer, Attachments, ClOrdId};
 
-/// The attachments of one order.
+/// A handle to the stored attachments of one order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct EchoId(u32);
 
@@ -14,11 +15,11 @@ impl EchoId {
 #[derive(Clone, Debug, Default)]
 struct Echo {
     attachments: AttachmentBuffer,
-    /// The order and the trades that refer to it.
+    /// The reference count: the order, plus each trade that refers to this entry.
     users: u32,
 }
 
-/// All attachments in use. A free entry keeps its memory for the next one.
+/// The pool of stored attachments. A freed entry keeps its buffer for reuse.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Echoes {
     entries: Vec<Echo>,
@@ -26,7 +27,7 @@ pub(crate) struct Echoes {
     scratch: AttachmentBuffer,
 }
 
-/// What has brought the string of an id.
+/// Where to find the full string of a hashed id.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum StringSource<'a> {
     Command(Attachments<'a>),
@@ -34,13 +35,13 @@ pub(crate) enum StringSource<'a> {
 }
 
 impl Echoes {
-    /// Keeps those of a request's attachments that come back, for one user.
+    /// Stores those attachments of a request that events must echo. The caller owns one reference.
     #[inline]
     pub(crate) fn insert(&mut self, attachments: Attachments<'_>) -> EchoId {
         if attachments.is_empty() { EchoId::NONE } else { self.keep(attachments.returned()) }
     }
 
-    /// Keeps all these attachments, for one user.
+    /// Stores all the given attachments. The caller owns one reference.
     #[inline(never)]
     pub(crate) fn keep(&mut self, attachments: Attachments<'_>) -> EchoId {
         if attachments.is_empty() {
@@ -56,7 +57,8 @@ impl Echoes {
         id
     }
 
-    /// The attachments of an order for an event that has further ids, whose strings `source` may have. The caller is one more user.
+    /// Returns the attachments `id`, extended with the full strings that `source` has for any hashed `keys`.
+    /// The caller must release the returned reference.
     #[inline]
     pub(crate) fn with_strings<const N: usize>(
         &mut self,
@@ -87,7 +89,7 @@ impl Echoes {
         id
     }
 
-    /// The attachments of an order and one more, for one user.
+    /// Stores a copy of the attachments `id` with `value` added. The caller owns one reference.
     pub(crate) fn with_value(&mut self, id: EchoId, value: &impl Attachment) -> EchoId {
         let mut all = std::mem::take(&mut self.scratch);
         all.set(self.get(id));
@@ -106,7 +108,7 @@ impl Echoes {
         self.free.len() < self.entries.len()
     }
 
-    /// Adds a user.
+    /// Increments the reference count.
     #[inline]
     pub(crate) fn share(&mut self, id: EchoId) {
         if let Some(echo) = self.entries.get_mut(id.0 as usize) {
@@ -114,7 +116,7 @@ impl Echoes {
         }
     }
 
-    /// Removes a user.
+    /// Decrements the reference count, and frees the entry at zero.
     #[inline]
     pub(crate) fn release(&mut self, id: EchoId) {
         if let Some(echo) = self.entries.get_mut(id.0 as usize) {
@@ -125,7 +127,7 @@ impl Echoes {
         }
     }
 
-    /// Whether these are all users.
+    /// Whether the reference counts match exactly the references in `users`.
     pub(crate) fn has_users(&self, users: impl Iterator<Item = EchoId>) -> bool {
         let mut counts = vec![0; self.entries.len()];
         users.filter(|id| *id != EchoId::NONE).for_each(|id| counts[id.0 as usize] += 1);

@@ -1,4 +1,9 @@
-//! The exchange as a state machine: its state, and which function executes which command.
+//! The exchange as a state machine: its state, and the dispatch of each command to its handler.
+//!
+//! There are no background timers. Before each command, the exchange runs whatever is due by that command's
+//! timestamp, such as order and hold expiry, so every replica does it at the same log position. If nothing is
+//! due, a command without attachments tries the fast path in `plain` first. Everything else takes the general
+//! path.
 
 use crate::accounts::Accounts;
 use crate::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
@@ -47,7 +52,8 @@ use wire::{
     Rules, Seq, SessionId,
 };
 
-/// The latest version of the rulebook (docs/internals/matching.md) that this build knows. It executes all older ones too.
+/// The latest version of the rulebook (docs/internals/matching.md) that this build knows. It executes all
+/// older ones too.
 pub const RULES: Rules = exchange_schema::KNOWN_RULES;
 
 /// The whole state of the exchange: a pure function of its [`Limits`] at the start and the executed commands.
@@ -58,7 +64,7 @@ pub struct Exchange {
     pub(crate) limits: Limits,
     pub(crate) epoch: Epoch,
     pub(crate) rules: Rules,
-    /// When the trading day began; 0 until one has ended under rules 2.
+    /// When the current trading day began. It is 0 until a day has ended under rules version 2 or later.
     pub(crate) day_began: Nanos,
     pub(crate) instruments: Instruments,
     pub(crate) sessions: Sessions,
@@ -67,9 +73,10 @@ pub struct Exchange {
     pub(crate) ledger: Ledger,
     /// All open orders, each on one ladder of its instrument.
     pub(crate) orders: OpenOrders,
-    /// The same orders by session.
+    /// An index of the open orders by session.
     pub(crate) session_orders: SessionOrders,
-    /// Always has room for one more ClOrdID per open order, so that each can be cancelled; under rules 3 for one, since it forgets.
+    /// The ClOrdIDs used today. Before rules version 3, one slot stays free per open order so that every
+    /// order can be cancelled. Since then, eviction guarantees a free slot for the next command.
     pub(crate) cl_ord_ids: ClOrdIdIndex,
     pub(crate) expiries: Expiries,
     pub(crate) trades: Trades,
@@ -78,62 +85,67 @@ pub struct Exchange {
     pub(crate) proposals: Proposals,
     pub(crate) customers: CustomerSettings,
     pub(crate) name_prefixes: NamePrefixes,
-    /// The balances that a bust or correction has left below zero. Some may be paid since.
+    /// The balances that a bust or correction made negative. Some may have been repaid since.
     pub(crate) debts: BTreeSet<Balance>,
     pub(crate) watched_buys: WatchedBuys,
-    /// No call ends by itself, or is checked, before this time. It may be too early: then the check finds nothing. Not part of the state.
+    /// A lower bound on the next time at which an auction call ends automatically or must be rechecked. A
+    /// value that is too early only causes a needless check. Not part of the replicated state.
     pub(crate) next_call_end: Nanos,
     pub(crate) scratch: Scratch,
-    /// An index may have entries in a smaller table, since a limit was raised. Not part of the state.
+    /// Whether a hash index may still be migrating entries to a larger table after a limit was raised. Not
+    /// part of the replicated state.
     pub(crate) has_moving_entries: bool,
-    /// Not part of the state.
+    /// Tracks prefetching for upcoming commands. Not part of the replicated state.
     pub(crate) lookahead: Lookahead,
-    /// A test has turned off [`crate::plain`]. Not part of the state.
+    /// Set by tests to disable the fast path ([`crate::plain`]). Not part of the replicated state.
     pub(crate) is_general_only: bool,
     #[cfg(lockstep_planted)]
     pub(crate) misreading: crate::misreading::Misreading,
 }
 
-/// Buffers that commands share, so that none allocates. Empty between commands.
+/// Buffers reused across commands to avoid allocation. They are empty between commands.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Scratch {
-    /// How much of an incoming order each order of a level fills.
+    /// The quantity of an incoming order that is allocated to each resting order of a price level.
     pub(crate) allocations: Vec<(Slot, Qty)>,
-    /// The orders that a mass command affects, by number.
+    /// The orders that a mass command affects, sorted by order id.
     pub(crate) selected: Vec<(OrderId, Slot)>,
-    /// What a close of all instruments may cancel.
+    /// The candidates for cancellation while one command closes all instruments.
     pub(crate) closing: Option<Vec<crate::phase_ends::FoundOrder>>,
-    /// The sessions and keys whose orders it searches.
+    /// The sessions and API keys whose orders a mass command searches.
     pub(crate) owners: Vec<SessionId>,
-    /// The corridors of the instruments that a mass quote has quoted so far.
+    /// The price corridor of each instrument that the current mass quote has touched so far.
     pub(crate) corridors: Vec<(InstrumentId, (Price, Price))>,
-    /// Attachments that are being put together.
+    /// A buffer for assembling attachments.
     pub(crate) attached: AttachmentBuffer,
 }
 
-/// The work that precedes every command.
+/// Whether the housekeeping that precedes every command (index migration, timers, ClOrdID eviction) still has
+/// to run.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Upkeep {
     Due,
     Done,
 }
 
-/// What the functions that execute a command share.
+/// Per-command data that is passed to every handler.
 pub(crate) struct CommandContext<'e> {
-    /// The sequence number of the command, which is also the number of a new order.
+    /// The command's sequence number. A new order takes it as its order id.
     pub(crate) seq: Seq,
     /// The sequencer's timestamp: the only clock of the exchange.
     pub(crate) timestamp: Nanos,
     /// The gateway instance that sent the command.
     pub(crate) sender: Owner,
-    /// What the gateway has found about the ClOrdIDs of the request, under rules 3; zeros if it has not looked.
+    /// The result of looking up the request's ClOrdIDs in the gateway's on-disk index. All zeros if the
+    /// gateway did no lookup, and before rules version 3.
     pub(crate) ids: ChangeIdCheck,
     pub(crate) events: &'e mut EventSink,
     /// The lowest and the highest price traded since stop orders were last checked.
     pub(crate) traded_range: Option<(Price, Price)>,
-    /// The lowest and the highest price that the incoming order and its stops may trade, once it has begun to.
+    /// The lowest and highest price at which the incoming order, and the stops it triggers, may trade. Fixed
+    /// when matching begins.
     pub(crate) corridor: Option<(Price, Price)>,
-    /// The chain of the command: the only source of chance.
+    /// The log's hash chain at this command. It is the exchange's only source of randomness.
     pub(crate) chain: Chain,
     pub(crate) attachments: Attachments<'e>,
 }
@@ -153,27 +165,28 @@ impl<'e> CommandContext<'e> {
         }
     }
 
-    /// Whether the sequencer has given the command by itself, as it does the steps of the calendar.
+    /// Whether the sequencer generated this command itself, as it does for the steps of the trading calendar.
     pub(crate) fn is_from_calendar(&self) -> bool {
         self.sender.incarnation.0 == 0 && self.sender.gateway != wire::OPERATORS
     }
 
-    /// What the gateway has found about the request's own ClOrdID.
+    /// The gateway's index lookup for the request's own ClOrdID.
     pub(crate) fn own_id(&self) -> IdCheck {
         self.ids.own
     }
 
-    /// What the gateway has found about the ClOrdID of the order to change.
+    /// The gateway's index lookup for the request's OrigClOrdID.
     pub(crate) fn original_id(&self) -> IdCheck {
         IdCheck { known: self.ids.original, ..self.ids.own }
     }
 }
 
 impl Exchange {
-    /// An empty exchange with all memory allocated. Until rules 4, the limits must be the same in every engine and every replay.
+    /// Creates an empty exchange and preallocates its memory. Before rules version 4, every engine and every
+    /// replay must use the same limits.
     pub fn new(limits: Limits) -> Result<Self, LimitsError> {
         limits.check()?;
-        // Price levels are mostly adjacent: one page for four of them, and one for each ladder in use.
+        // Price levels are mostly adjacent, so budget one page per four levels, plus one per ladder in use.
         let pages = limits.levels / 4 + limits.instruments * 2;
         let room = Room { orders: limits.resting_orders, levels: limits.levels, pages };
         Ok(Self {
@@ -220,7 +233,7 @@ impl Exchange {
         self.orders.prefault(&OrderRecord::plain(&Order::filler()));
     }
 
-    /// Answers a request with an event that is about no open order. What is attached to the request comes back.
+    /// Sends a response that does not concern an open order, echoing the request's attachments.
     #[inline(never)]
     pub(crate) fn report<B: EventBody>(
         &mut self,
@@ -231,7 +244,7 @@ impl Exchange {
         self.sessions.report_with(context.events, session, body, context.attachments.returned());
     }
 
-    /// Sends an event about an order to its session, with what was attached to the order.
+    /// Sends an event about an order to the order's session, echoing the order's attachments.
     #[inline]
     pub(crate) fn report_order<B: EventBody>(
         &mut self,
@@ -242,7 +255,8 @@ impl Exchange {
         self.sessions.report_with(context.events, session, body, self.echoes.get(echo));
     }
 
-    /// The same for an event that also has these ids of the command.
+    /// Like `report_order`, for an event that also contains the ids `keys` from the current command. If any
+    /// of them is hashed, its full string is attached too.
     pub(crate) fn report_order_with<B: EventBody, const N: usize>(
         &mut self,
         context: &mut CommandContext<'_>,
@@ -269,7 +283,7 @@ impl Exchange {
         }
     }
 
-    /// Moves an open order behind all others at the place where it belongs now.
+    /// Moves an open order to the ladder `to`, at the back of the queue for its price level.
     pub(crate) fn move_order(&mut self, slot: Slot, to: LadderKind, market: &MatchingTerms) {
         self.orders.leave(slot);
         self.orders.change(slot, |order| order.ladder = to);
@@ -280,7 +294,7 @@ impl Exchange {
         }
     }
 
-    /// Puts an order on its ladder, behind all others of its price.
+    /// Puts an order on its ladder, at the back of the queue for its price level.
     pub(crate) fn rest_order(&mut self, order: &Order, market: &MatchingTerms) {
         let slot = self.insert_order(order, market);
         self.cl_ord_ids.set_state(order.cl_ord_id_ref, ClOrdIdState::Open(slot));
@@ -310,7 +324,7 @@ impl Exchange {
         self.orders.order(slot)
     }
 
-    /// The same without a copy of it.
+    /// Removes an open order like `remove_order`, without returning a copy.
     #[inline(always)]
     pub(crate) fn discard_order(&mut self, slot: Slot) {
         self.cancel_expiry(slot);
@@ -318,7 +332,7 @@ impl Exchange {
         self.orders.remove(slot);
     }
 
-    /// Must be called before an order is removed.
+    /// Cancels the order's expiry timer, if it has one. Must be called before the order is removed.
     #[inline(always)]
     pub(crate) fn cancel_expiry(&mut self, slot: Slot) {
         let timer = self.orders.timer(slot);
@@ -328,10 +342,12 @@ impl Exchange {
         }
     }
 
-    /// The last logon wins, so that a client can reconnect through another gateway. The logon of an unknown session is refused.
+    /// Logs a session on. The last logon wins, so that a client can reconnect through another gateway. A
+    /// logon for an unknown session is rejected.
     fn log_on(&mut self, command: &SessionLogon, context: &mut CommandContext<'_>) {
         let (session, owner) = (command.session, context.sender);
-        // The gateway will refuse the logon, so the client does not count as connected.
+        // The gateway will reject a logon whose MsgSeqNum is too low, so such a logon must not clear a
+        // pending cancel on disconnect.
         let too_low = command.reset == ResetSeqNums::No
             && has_fix_number(command, self.rules)
             && self.sessions.get(session).is_some_and(|known| command.client_seq < known.next_client_seq);
@@ -358,8 +374,8 @@ impl Exchange {
         }
     }
 
-    /// Only a logout through the gateway instance that owns the session ends it. Every gateway that asks receives `SessionClosed`, which
-    /// says that the session is over *through that gateway*.
+    /// Logs a session out, but only if the sending gateway instance owns it. `SessionClosed` is reported
+    /// either way, and means that the session has ended *at that gateway*.
     fn log_out(&mut self, command: &SessionLogout, context: &mut CommandContext<'_>) {
         let (session, sender) = (command.session, context.sender);
         let was_owner = self.sessions.log_out(session, sender, command.client_seq);
@@ -370,7 +386,7 @@ impl Exchange {
         }
     }
 
-    /// Whether entries of an index have to move, or [`Exchange::end_due`] has work.
+    /// Whether an index migration is in progress or [`Exchange::end_due`] has work to do.
     #[inline(always)]
     fn is_any_due(&self, now: Nanos) -> bool {
         self.has_moving_entries
@@ -380,7 +396,8 @@ impl Exchange {
             || self.next_call_end <= now
     }
 
-    /// Ends what is over by the time of the command: orders, holds, the grace period of disconnected clients, and calls.
+    /// Fires the timers that are due by the command's timestamp: order expiry, hold expiry, cancel on
+    /// disconnect, and the end of auction calls.
     #[inline]
     fn end_due(&mut self, context: &mut CommandContext<'_>) {
         let now = context.timestamp;
@@ -396,7 +413,7 @@ impl Exchange {
         }
     }
 
-    /// The general path.
+    /// Executes a command on the general path, which handles everything that the fast path does not.
     #[inline(never)]
     fn execute(
         &mut self,
@@ -441,7 +458,8 @@ impl Exchange {
         self.check_changed_calls(context);
     }
 
-    /// Executes a command that is not about one order. Those are most, and have their own code close together.
+    /// Executes any command other than a new order, cancel or replace. Those three are the most frequent, so
+    /// this function is not inlined, to keep their machine code compact.
     #[inline(never)]
     fn execute_other(
         &mut self,
@@ -482,7 +500,7 @@ impl Exchange {
                     reserved: [0; 5],
                 });
             }
-            // State that exists only under later rules cannot be kept under earlier ones.
+            // Reject a downgrade: earlier rules versions cannot represent the state that later ones create.
             Command::RulesVersion(version)
                 if self.rules.cannot_be_lowered() && { version.rules } < self.rules =>
             {
@@ -557,7 +575,7 @@ impl Exchange {
         }
     }
 
-    /// Executes a command of rules 7 whose only event says that it was executed.
+    /// Runs a settings command (rules version 7), then emits a generic acknowledgement or a rejection.
     fn execute_settings<B: ExtraCommandBody>(
         &mut self,
         (command, act): (&B, OperatorAction),
@@ -570,13 +588,15 @@ impl Exchange {
         }
     }
 
-    /// An event for attachments alone: it changes nothing for a reader that does not know them.
+    /// Emits a `LimitRaised` event that repeats the current value and serves only to carry attachments. It is
+    /// a no-op for readers that do not understand them.
     pub(crate) fn announce_unchanged_limit(&self, act: OperatorAction, context: &mut CommandContext<'_>) {
         let (limit, value) = (EngineLimit::Accounts, self.limits.accounts);
         context.events.announce(&LimitRaised { limit, reserved: [0; 3], value, act });
     }
 
-    /// See [`wire::Event::executed`]. The instruction of a proposal comes back with it.
+    /// Acknowledges an operator's command with an event that embeds the command; see
+    /// [`wire::Event::executed`]. For a proposal, the event also echoes the proposed instruction.
     pub(crate) fn announce_executed<B: ExtraCommandBody>(
         &self,
         command: &B,
@@ -652,7 +672,8 @@ impl StateMachine for Exchange {
         attachments: Attachments<'_>,
         events: &mut EventSink,
     ) {
-        // The sequencer has taken the time back already, so a withdrawal cannot prevent that.
+        // Reset the time before checking the approval. The sequencer has already turned its clock back, so
+        // withdrawing the proposal can no longer prevent the reset.
         if let ExtraCommand::ResetTime(_) = command {
             self.reset_time(input.timestamp);
         }
@@ -692,7 +713,7 @@ impl StateMachine for Exchange {
                 crate::audit::after_command(self, input);
             }
             ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
-            // Gateways send none under earlier rules.
+            // Gateways send no batches under earlier rules versions, so that case needs no rejection.
             ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
                 self.execute_batch(batch, false, context);
                 crate::audit::after_command(self, input);

@@ -1,4 +1,4 @@
-//! The exchange as an application of the cluster.
+//! Implements the cluster's application traits for the exchange, so that the generic engine can run it.
 
 use crate::snapshot::{OLDEST_SNAPSHOT_VERSION, SNAPSHOT_VERSION};
 use crate::{Exchange, Limits, LimitsError, RULES, Sequenced, SnapshotError, StateMachine};
@@ -8,7 +8,8 @@ use std::ops::RangeInclusive;
 use wire::{AnyCommand, Command, CommandKind, Frame, Nanos, Outbound, Position, Rules};
 
 impl Executor for Exchange {
-    /// `None` for a command of rules 6 or later, and for one that cannot be read.
+    /// `None` for an `ExtraCommand` (added in rules version 6 or later), and for a command that cannot be
+    /// decoded.
     type Command<'a> = Option<Command<'a>>;
 
     #[inline]
@@ -81,7 +82,8 @@ impl Machine for Exchange {
         Self::prefault(self);
     }
 
-    /// The limits that decide what is rejected. Reserved memory may differ.
+    /// The limits that affect what is rejected, on which all engines must agree. Preallocation sizes are
+    /// omitted, because they may differ.
     fn deciding_values(limits: &Limits) -> Vec<(String, u64)> {
         let Limits {
             instruments,
@@ -110,7 +112,7 @@ impl Machine for Exchange {
         deciding.map(|(name, limit)| (name.to_owned(), u64::from(limit))).into()
     }
 
-    /// From rules 4 on, the log has the limits.
+    /// Since rules version 4, the limits come from the log instead of the configuration.
     fn depends_on_config(rules: Rules) -> bool {
         rules < CommandKind::RaiseLimit.since()
     }
@@ -133,12 +135,13 @@ impl Machine for Exchange {
     }
 }
 
-/// Any [`StateMachine`] as an [`Executor`].
+/// Adapts any [`StateMachine`] to the [`Executor`] trait.
 #[derive(Clone, Debug)]
 pub(crate) struct ByKind<S>(pub(crate) S);
 
 impl<S: StateMachine> Executor for ByKind<S> {
-    /// `None` for a command of rules 6 or later, and for one that cannot be read.
+    /// `None` for an `ExtraCommand` (added in rules version 6 or later), and for a command that cannot be
+    /// decoded.
     type Command<'a> = Option<Command<'a>>;
 
     #[inline]
@@ -199,7 +202,8 @@ fn skip(
     Ok(())
 }
 
-/// A command of rules 6 or later has a `Tick` in its place; see [`StateMachine::apply_extra`].
+/// Builds the state machine's input from a frame. An `ExtraCommand` is represented by a placeholder `Tick`;
+/// see [`StateMachine::apply_extra`].
 #[inline(always)]
 fn sequenced<'a>(frame: &Frame<'a>, command: Option<Command<'a>>) -> Result<Sequenced<'a>, Divergence> {
     let at = frame.position();

@@ -1,5 +1,5 @@
-//! Orders that are good till a date, or holds with a timeout, in a heap by expiry. Each knows its position in the heap, so that one that
-//! ends before is removed at once.
+//! A min-heap of expiry times, for good-till-date orders and for holds with a timeout. Each order or hold
+//! stores its heap position, so one that ends early can be removed without a search.
 
 use book::Slot;
 use memory::ReservedVec;
@@ -14,7 +14,8 @@ impl Timer {
     pub(crate) const NONE: Self = Self(u32::MAX);
 }
 
-/// When an order expires; sorted by time, then by order number. For a hold, that is the number of its command and its place there.
+/// A heap entry, ordered by expiry time, then by order id. For a hold, `order` combines the command's
+/// sequence number with the operation's position in its batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Expiry<S = Slot> {
     pub(crate) at: Nanos,
@@ -22,14 +23,15 @@ pub(crate) struct Expiry<S = Slot> {
     pub(crate) slot: S,
 }
 
-/// The heap. Its functions call `moved` for every order that changes its position.
+/// The expiry heap. Its mutating methods call `moved` for every entry whose position changes, so that the
+/// owner can store the new position.
 #[derive(Clone, Debug)]
 pub(crate) struct Expiries<S = Slot> {
     heap: ReservedVec<Expiry<S>>,
 }
 
 impl<S: Copy + Ord> Expiries<S> {
-    /// Allocates room for `limit` orders. More of them move nothing, up to `most`.
+    /// Preallocates `limit` entries. The heap can grow to `most` entries without being copied.
     pub(crate) fn new(limit: u32, most: u32) -> Self {
         Self { heap: ReservedVec::new(limit as usize, most as usize) }
     }
@@ -44,7 +46,7 @@ impl<S: Copy + Ord> Expiries<S> {
         self.heap.get(timer.0 as usize)
     }
 
-    /// In no particular order.
+    /// Iterates over all entries in no particular order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Timer, &Expiry<S>)> {
         (0..).map(Timer).zip(&self.heap)
     }

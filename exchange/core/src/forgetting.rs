@@ -1,8 +1,14 @@
-//! Under rules 3 the exchange forgets the oldest ClOrdIDs of the day when its room for them is used up. A gateway keeps all of them in an
-//! index on disk, looks there first, and sends what it has found with the request. This is needed for forgotten ClOrdIDs only.
+//! Eviction of old ClOrdIDs, so that a whole day's duplicates can be detected with bounded memory.
 //!
-//! The present ClOrdID of an open order is never forgotten, so a cancel that uses it needs no index. An earlier one can be: an order that
-//! is replaced all day would otherwise take the room of all others. Such an order is found by its number too, which the index gives.
+//! Since rules version 3, the engine evicts the day's oldest ClOrdIDs when its table is nearly full. Each
+//! gateway keeps all of them in an on-disk index, and sends the result of its lookup with the request. The
+//! engine needs that result only for evicted ClOrdIDs. If the gateway's index does not cover all of those,
+//! the ClOrdID counts as unchecked, not as unused.
+//!
+//! An open order's current ClOrdID is never evicted, so a cancel that uses it does not depend on the
+//! gateway's index. The order's former ClOrdIDs can be evicted; otherwise one order that is replaced all day
+//! would fill the table. Such an order is then also indexed by its order id, which the gateway's lookup
+//! supplies.
 
 use crate::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, Forgotten, MOST_FORGOTTEN};
 use crate::exchange::Exchange;
@@ -11,13 +17,14 @@ use book::Slot;
 use wire::extension::IdCheck;
 use wire::{ClOrdId, OrderId, Seq, SessionId};
 
-/// How many places for ClOrdIDs are kept free. While the oldest ones are all of open orders, nothing is forgotten and each command uses
-/// one: this lasts at the most until every open order was looked at.
+/// The number of ClOrdID slots to keep free. While the oldest ClOrdIDs all belong to open orders, eviction
+/// frees nothing, yet each command consumes a slot. The headroom must last until eviction has scanned past
+/// every open order.
 pub(crate) fn reserve(most_open_orders: u32) -> u32 {
     most_open_orders / MOST_FORGOTTEN as u32 + 2
 }
 
-/// An order that the exchange remembers.
+/// An order whose state is still in the engine's memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KnownOrder {
     Open(Slot),
@@ -29,16 +36,17 @@ pub(crate) enum KnownOrder {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClOrdIdUse {
     Unused,
-    /// For this order, or a request for it.
+    /// The ClOrdID identified this order, or a cancel or replace request for it.
     Order(KnownOrder),
-    /// The same, for an order that has ended. How it ended is forgotten.
+    /// The ClOrdID was used for this order, which has ended and whose final state has been evicted.
     Ended(OrderId),
-    /// ClOrdIDs were forgotten, and the gateway has not compared this one with them.
+    /// Unknown: the engine has evicted ClOrdIDs, and the gateway has not checked this one against all of
+    /// them.
     Unchecked,
 }
 
 impl Exchange {
-    /// Forgets a few of the oldest ClOrdIDs if there is little room.
+    /// Evicts a few of the oldest ClOrdIDs if the table is nearly full.
     #[inline]
     pub(crate) fn forget_cl_ord_ids(&mut self) {
         if self.cl_ord_ids.is_short() && self.rules.forgets_old_ids() {
@@ -47,18 +55,20 @@ impl Exchange {
         }
     }
 
-    /// Rules 3 or a trading day begin with this command: nothing is forgotten yet.
+    /// Resets the eviction watermark to the command `now`, which starts a trading day or activates rules
+    /// version 3.
     pub(crate) fn begin_forgetting(&mut self, now: Seq) {
         self.cl_ord_ids.forgotten = Forgotten { up_to: now, any: false };
     }
 
-    /// Whether the session has not used this ClOrdID: the short way to [`Exchange::look_up`], for nearly all requests.
+    /// Whether the ClOrdID is certainly unused. This shortcut settles nearly all requests; if it returns
+    /// false, call [`Exchange::look_up`].
     #[inline(always)]
     pub(crate) fn is_unused_id(&self, key: &ClOrdIdKey, check: IdCheck) -> bool {
         self.is_none_forgotten(check) && self.cl_ord_ids.find(key).is_none()
     }
 
-    /// The same, and where the ClOrdID goes.
+    /// Like `is_unused_id`, but returns the index position at which to insert the unused ClOrdID.
     #[inline(always)]
     pub(crate) fn vacancy_for(
         &self,
@@ -69,20 +79,22 @@ impl Exchange {
         if self.is_none_forgotten(check) { self.cl_ord_ids.vacancy(session, cl_ord_id) } else { None }
     }
 
-    /// Whether the ClOrdID of this check is certainly not among the forgotten ones.
+    /// Whether the ClOrdID that the gateway looked up is certainly not among the evicted ones.
     #[inline(always)]
     fn is_none_forgotten(&self, IdCheck { checked, known }: IdCheck) -> bool {
         let Forgotten { up_to, any } = self.cl_ord_ids.forgotten;
         known == OrderId(0) && (!any || checked >= up_to)
     }
 
-    /// What the session has used this ClOrdID for. `check` is what its gateway has found in its index.
+    /// Determines what the session has used this ClOrdID for. `check` is the result of the gateway's index
+    /// lookup.
     pub(crate) fn look_up(&mut self, key: &ClOrdIdKey, check: IdCheck) -> ClOrdIdUse {
         if let Some(id) = self.cl_ord_ids.find(key) {
             return self.use_of(id);
         }
         let IdCheck { checked, known } = check;
-        // An open order keeps all its ClOrdIDs, also from earlier days.
+        // Every ClOrdID that an open order has had still refers to it, even one that was evicted or is from
+        // an earlier day.
         if known != OrderId(0)
             && let Some(slot) = self.session_orders.find_by_number(known, &self.orders)
             && self.orders.record(slot).session == key.session()
@@ -101,13 +113,14 @@ impl Exchange {
         }
     }
 
-    /// What a remembered ClOrdID was used for.
+    /// Determines what a ClOrdID that is still in the table was used for.
     pub(crate) fn use_of(&mut self, id: ClOrdIdRef) -> ClOrdIdUse {
         let order = self.cl_ord_ids.get(id).order;
         self.known_order(id).map_or(ClOrdIdUse::Ended(order), ClOrdIdUse::Order)
     }
 
-    /// The order of a remembered ClOrdID; `None` if it has ended and how is forgotten.
+    /// Resolves a ClOrdID to its order. Returns `None` if the order has ended and its final state has been
+    /// evicted.
     pub(crate) fn known_order(&mut self, id: ClOrdIdRef) -> Option<KnownOrder> {
         let present = self.cl_ord_ids.resolve(id)?;
         Some(match self.cl_ord_ids.get(present).state {
@@ -117,7 +130,7 @@ impl Exchange {
         })
     }
 
-    /// The number of an order.
+    /// The exchange-assigned id of the order.
     pub(crate) fn number_of(&self, order: KnownOrder) -> OrderId {
         match order {
             KnownOrder::Open(slot) => self.orders.record(slot).id(),

@@ -1,26 +1,29 @@
-//! A hash table with numbers as values: nearly every look-up touches one cache line, and nothing is allocated until its limit is raised.
+//! A hash index from keys to record numbers. Nearly every lookup touches a single cache line, and the index
+//! allocates only when its limit is raised.
 
 use memory::{LINE_WORDS, Line, ReservedVec, matching_words, prefetch};
 
-/// How many entries one command moves to a larger table.
+/// The maximum number of entries that one command migrates to a larger table.
 const MOST_MOVED: usize = 4;
-/// How many buckets it looks at for that.
+/// The maximum number of buckets that one command scans for entries to migrate.
 const MOST_SEARCHED: usize = 4;
 
-/// The index. The caller keeps and compares the keys. Entries whose hashes have the same low bits lie together.
+/// Maps hashes to record numbers. The caller stores and compares the keys. The low bits of a hash select its
+/// bucket.
 #[derive(Clone, Debug)]
 pub(crate) struct HashIndex {
     table: Table,
-    /// Smaller tables, from before the limit was raised. Their entries move to the present one, a few with each command, so that none
-    /// waits for all.
+    /// Smaller tables from before the limit was raised. Each command migrates a few of their entries to the
+    /// current table, so that no command pays for a full rehash.
     former: Vec<FormerTable>,
 }
 
-/// Where an entry with this hash goes.
+/// The position at which to insert an entry with this hash.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Vacancy {
     pub(crate) hash: u64,
-    /// In its first bucket; beyond the bucket if a place is yet to be found.
+    /// A free slot in the hash's home bucket. An out-of-range value means that the insertion must search for
+    /// one.
     place: u32,
 }
 
@@ -30,7 +33,7 @@ impl Vacancy {
     }
 }
 
-/// A table whose entries are moving. The buckets before `next` are empty.
+/// An old table whose entries are being migrated. The buckets before `next` are already empty.
 #[derive(Clone, Debug)]
 struct FormerTable {
     table: Table,
@@ -38,31 +41,34 @@ struct FormerTable {
 }
 
 impl HashIndex {
-    /// Room for `limit` entries, whose numbers are below `limit`.
+    /// Creates an index for up to `limit` entries, whose record numbers must be below `limit`.
     pub(crate) fn new(limit: usize) -> Self {
         Self { table: Table::new(limit, true), former: Vec::new() }
     }
 
-    /// Raises the limit. The entries move with [`HashIndex::move_entries`] if they need a larger table.
+    /// Raises the limit. If this needs a larger table, later calls to [`HashIndex::move_entries`] migrate the
+    /// entries.
     pub(crate) fn raise(&mut self, limit: usize) {
         if Table::size(limit) == Table::size(self.table.limit) {
             self.table.limit = limit;
             return;
         }
-        // It has ordinary pages: clearing a huge one takes longer than a command should.
+        // Use ordinary pages for the new table: zeroing a huge page on first touch would stall a command for
+        // too long.
         let former = std::mem::replace(&mut self.table, Table::new(limit, false));
         if former.used > 0 {
             self.former.push(FormerTable { table: former, next: 0 });
         }
     }
 
-    /// Whether entries of a former table have to move.
+    /// Whether a migration to a larger table is in progress.
     #[inline]
     pub(crate) fn is_moving(&self) -> bool {
         !self.former.is_empty()
     }
 
-    /// Moves a few entries to the present table. `hash_of` gives the hash of a number, and `prefetch` starts to load what it needs.
+    /// Migrates a few entries to the current table. `hash_of` computes a record's hash, and `prefetch`
+    /// prefetches the data that `hash_of` will read.
     pub(crate) fn move_entries(&mut self, hash_of: impl Fn(u32) -> u64, prefetch: impl Fn(u32)) {
         let Some(FormerTable { table: former, next }) = self.former.last_mut() else { return };
         let mut moved = 0;
@@ -86,7 +92,7 @@ impl HashIndex {
         }
     }
 
-    /// Starts to load what [`HashIndex::find`] will read.
+    /// Prefetches the bucket that [`HashIndex::find`] will read.
     #[inline(always)]
     pub(crate) fn prefetch(&self, hash: u64) {
         self.table.prefetch(hash);
@@ -97,7 +103,8 @@ impl HashIndex {
         self.table.find(hash, |_| true).unwrap_or(u32::MAX)
     }
 
-    /// The number that probably has this hash; else one that there is not.
+    /// The record number that probably has this hash, found without comparing keys; `u32::MAX` if there is
+    /// none.
     #[inline(always)]
     pub(crate) fn guess(&self, hash: u64) -> u32 {
         let table = &self.table;
@@ -109,7 +116,7 @@ impl HashIndex {
         (bucket[found.trailing_zeros() as usize % BUCKET_LEN] & table.number_mask).wrapping_sub(1)
     }
 
-    /// The number with this hash that `same` confirms.
+    /// Finds the record number with this hash for which the key comparison `same` returns true.
     #[inline(always)]
     pub(crate) fn find(&self, hash: u64, same: impl Fn(u32) -> bool) -> Option<u32> {
         let found = self.table.find(hash, &same);
@@ -121,7 +128,8 @@ impl HashIndex {
         self.former.iter().find_map(|former| former.table.find(hash, &same))
     }
 
-    /// A free place for this hash, if one look shows that no entry has it.
+    /// Returns a free slot for this hash, provided that the home bucket alone proves that no entry has the
+    /// hash. `None` is inconclusive.
     #[inline(always)]
     pub(crate) fn vacancy(&self, hash: u64) -> Option<Vacancy> {
         let table = &self.table;
@@ -132,7 +140,8 @@ impl HashIndex {
         is_vacant.then_some(Vacancy { hash, place: free.trailing_zeros() })
     }
 
-    /// Adds a number where a vacancy was found. Nothing was added since, and there is room.
+    /// Inserts a record number at a vacancy. The index must have spare capacity, and nothing may have been
+    /// inserted since the vacancy was found.
     #[inline(always)]
     pub(crate) fn insert_at(&mut self, Vacancy { hash, place }: Vacancy, number: u32) {
         let table = &mut self.table;
@@ -155,7 +164,7 @@ impl HashIndex {
         self.table.insert(hash, number);
     }
 
-    /// Removes a number that was inserted with this hash. Its low 32 bits are enough.
+    /// Removes a record number that was inserted with this hash. Only the hash's low 32 bits are needed.
     #[inline]
     pub(crate) fn remove(&mut self, hash: u64, number: u32) {
         let is_removed = self.table.remove(hash, number)
@@ -177,32 +186,34 @@ impl HashIndex {
     }
 }
 
-/// Words of a bucket, which fills one cache line.
+/// The number of words in a bucket, which fills one cache line.
 const BUCKET_LEN: usize = LINE_WORDS;
-/// The last word of a bucket counts the entries that found no place in it or an earlier one, and lie in a later one.
+/// The index of a bucket's overflow counter, its last word. It counts the entries that probed past this
+/// bucket, so a lookup can stop where it is 0.
 const PASSED: usize = BUCKET_LEN - 1;
 
-/// A bit for each place of a bucket whose bits under `mask` are `wanted`.
+/// A bitmask of the bucket's slots for which `slot & mask == wanted`.
 #[inline(always)]
 fn places(bucket: &[u32; BUCKET_LEN], mask: u32, wanted: u32) -> u32 {
     matching_words(bucket, mask, wanted) & !(1 << PASSED)
 }
 
-/// Buckets that are at most a third full, so that few entries lie in another one than their first, though they come in groups. An entry has the bits of the hash for
-/// which its number leaves room, so that the caller seldom compares in vain.
+/// An open-addressing table of cache-line buckets. The load factor is at most one third, so few entries
+/// overflow their home bucket even though hashes arrive in clusters. An entry's spare bits hold part of its
+/// hash, which avoids most failed key comparisons.
 #[derive(Clone, Debug)]
 struct Table {
-    /// An entry is the high bits of its hash, and its number plus one. 0 is a free place.
-    /// Their number is a power of two.
+    /// The buckets; their count is a power of two. An entry combines the high bits of its hash with its
+    /// record number plus one, so 0 marks a free slot.
     lines: ReservedVec<Line>,
-    /// The bits of an entry that belong to the number.
+    /// The bits of an entry that hold the record number.
     number_mask: u32,
     used: usize,
     limit: usize,
 }
 
 impl Table {
-    /// How many bits the numbers below `limit` need, and the number of buckets for so many.
+    /// Returns the number of bits per record number, and the number of buckets, needed for `limit` entries.
     fn size(limit: usize) -> (u32, usize) {
         (usize::BITS - limit.leading_zeros(), (limit.max(1) * 3).next_power_of_two().div_ceil(BUCKET_LEN))
     }
@@ -228,7 +239,7 @@ impl Table {
         &mut self.lines[at].0
     }
 
-    /// The numbers in a bucket; none if there is no such bucket.
+    /// The record numbers in a bucket; empty if `at` is out of range.
     fn numbers(&self, at: usize) -> impl Iterator<Item = u32> {
         let bucket = if at < self.lines.len() { &self.bucket(at)[..PASSED] } else { &[] };
         bucket.iter().filter_map(|place| (place & self.number_mask).checked_sub(1))
@@ -249,7 +260,7 @@ impl Table {
         at.wrapping_add(1) & self.lines.len().wrapping_sub(1)
     }
 
-    /// The entry of a number without the number.
+    /// The part of the hash that is stored in an entry.
     #[inline]
     fn hash_bits(&self, hash: u64) -> u32 {
         (hash >> 32) as u32 & !self.number_mask
@@ -263,7 +274,7 @@ impl Table {
             let bucket = self.bucket(at);
             let mut found = places(bucket, !self.number_mask, bits);
             while found != 0 {
-                // A free place can have these bits too.
+                // A free slot also matches if the hash bits are all zero, so check for that.
                 let number = bucket[found.trailing_zeros() as usize % BUCKET_LEN] & self.number_mask;
                 if number != 0 && same(number - 1) {
                     return Some(number - 1);
@@ -301,7 +312,7 @@ impl Table {
         self.used += 1;
     }
 
-    /// False if the number is not in the table.
+    /// Removes a record number. Returns false if it is not in the table.
     #[inline(always)]
     fn remove(&mut self, hash: u64, number: u32) -> bool {
         let first = self.first_bucket(hash);
@@ -349,7 +360,8 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
-        /// Few hashes, so that long rows of slots are in use, also across the end of the table.
+        /// Uses few distinct hashes to force long probe sequences, including ones that wrap around the end of
+        /// the table.
         #[test]
         fn an_index_finds_what_was_inserted_and_not_removed(
             steps in prop::collection::vec((0_u32..40, 0_u64..12, 0_u64..3), 1..400)
@@ -377,7 +389,7 @@ mod tests {
             prop_assert!(index.table.lines.iter().all(|line| line.0 == [0; BUCKET_LEN]));
         }
 
-        /// The same while the limit is raised again and again, and the entries move.
+        /// Inserts and removes entries while the limit is raised repeatedly and migrations are in progress.
         #[test]
         fn an_index_finds_its_entries_while_they_move_to_larger_tables(
             steps in prop::collection::vec((0_u32..600, 0_u64..40, 0_u32..40), 1..700)

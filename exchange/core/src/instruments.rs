@@ -20,7 +20,7 @@ pub(crate) const LADDER_DIRECTIONS: [Direction; 5] =
 /// A defined instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Instrument {
-    /// The terms in force, with all changes of bands, lead and phase.
+    /// The current terms, including all changes to the price bands, lead market maker and phase.
     pub terms: InstrumentTerms,
     /// The price of the last trade; 0 before the first.
     pub last: Price,
@@ -34,19 +34,20 @@ pub struct Instrument {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MatchingTerms {
     pub(crate) id: InstrumentId,
-    /// The first of its ladders, which follow each other as in [`LADDER_DIRECTIONS`].
+    /// The id of the instrument's first ladder. The others follow consecutively, in the order of
+    /// [`LADDER_DIRECTIONS`].
     ladders: u32,
     pub(crate) tick: Tick,
     pub(crate) lot: u64,
-    /// Smallest units of the currency in the value of one quantity unit at one price unit.
+    /// The factor that converts price × quantity into the currency's smallest unit.
     pub(crate) scale: u64,
-    /// Those of tier 0.
+    /// The fee rates of tier 0.
     pub(crate) fees: Fees,
     pub(crate) lead: ParticipantId,
     pub(crate) currency: CurrencyId,
     /// The base asset; 0 for none.
     pub(crate) base: CurrencyId,
-    /// The decimals that it has beyond those of quantities.
+    /// How many more decimals the base asset has than the instrument's quantities.
     pub(crate) base_digits: u8,
     pub(crate) lead_share: u8,
     pub(crate) algorithm: Algorithm,
@@ -54,23 +55,26 @@ pub(crate) struct MatchingTerms {
     pub(crate) phase: Phase,
     /// Whether continuous trading has a price corridor.
     pub(crate) has_corridor: bool,
-    /// Whether a new order's price must fit a coarser tick than `tick` somewhere, or its value a minimum.
+    /// Whether orders need extra checks, because the tick table has a band coarser than `tick` or there is a
+    /// minimum order value.
     pub(crate) has_further_checks: bool,
     pub(crate) has_fee_tiers: bool,
 }
 
 const _: () = assert!(size_of::<MatchingTerms>() == 64);
 
-/// The step of an instrument's prices, which are divided by it with each order.
+/// A tick size with a precomputed reciprocal, because every order's price is divided by it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Tick {
     size: i64,
-    /// 2⁶⁴ divided by the size, rounded up, if a multiplication by it gives the exact result; else 0.
+    /// 2⁶⁴ / `size`, rounded up, for dividing by multiplication. It is 0 for sizes where that would not be
+    /// exact.
     inverse: u64,
 }
 
 impl Tick {
-    /// Prices up to 2⁴⁰ times the rounding error, which is below the size, stay below 2⁶⁴ up to this size.
+    /// The largest tick size that uses the reciprocal. The result is exact while price × rounding error is
+    /// below 2⁶⁴; prices are at most 2⁴⁰, and the error is less than the tick size.
     const MOST_WITH_INVERSE: i64 = 1 << 23;
 
     pub(crate) fn new(size: Price) -> Self {
@@ -112,7 +116,8 @@ impl MatchingTerms {
         LadderId(self.ladders + 1 + side as u32)
     }
 
-    /// The ladder of orders for the closing auction, at key 0. Market orders in a call wait there too, at a key for each side.
+    /// The ladder on which at-the-close orders wait, at key 0. During an auction call it also holds market
+    /// orders, under one key per side.
     pub(crate) fn at_close(&self) -> LadderId {
         LadderId(self.ladders + 4)
     }
@@ -121,23 +126,24 @@ impl MatchingTerms {
         (self.ladders..).take(LADDER_DIRECTIONS.len()).map(LadderId)
     }
 
-    /// Ladder keys are prices in ticks.
+    /// Converts a ladder key, which counts ticks, to a price.
     pub(crate) fn price(&self, key: i64) -> Price {
         Price(key * self.tick.size)
     }
 
-    /// The price must be a multiple of the tick.
+    /// Converts a price, which must be a multiple of the tick, to a ladder key.
     pub(crate) fn key(&self, price: Price) -> i64 {
         self.tick.count(price)
     }
 
-    /// Whether its quantities count a currency instead of shares. Then it is funded.
+    /// Whether the instrument trades a base currency instead of shares. Such an instrument always checks
+    /// funds.
     #[inline(always)]
     pub(crate) fn has_base(&self) -> bool {
         self.base != CurrencyId(0)
     }
 
-    /// A quantity in the unit of the base asset.
+    /// Converts an order quantity to the base asset's smallest unit.
     #[inline]
     pub(crate) fn base_amount(&self, qty: Qty) -> i128 {
         const POWERS: [u64; 20] = {
@@ -152,7 +158,7 @@ impl MatchingTerms {
         i128::try_from(amount).expect("quantities have at most 40 bits")
     }
 
-    /// The currencies that its fills move, if it is funded.
+    /// The currencies in which a funded instrument settles: the quote currency and any base asset.
     pub(crate) fn currencies(&self) -> impl Iterator<Item = CurrencyId> + use<> {
         [self.currency, self.base].into_iter().filter(|currency| *currency != CurrencyId(0))
     }
@@ -164,7 +170,8 @@ impl MatchingTerms {
 }
 
 impl Instrument {
-    /// The worst price of an order without a limit, measured from `base`; 0 for `base` means that no collar applies.
+    /// The protection price: the worst price at which an order without a limit may trade. The collar is
+    /// measured from `base`, and does not apply if `base` is 0.
     pub(crate) fn protection(&self, side: Side, base: Price) -> Price {
         let bands = self.terms.bands;
         bands.protection(Price(self.market.tick.size), side, base)
@@ -184,7 +191,7 @@ pub(crate) fn are_valid(bands: &Bands) -> bool {
 pub(crate) struct Instruments {
     slots: Registry<Option<Instrument>>,
     by_symbol: HashMap<Symbol, InstrumentId, FxBuildHasher>,
-    /// The terms of those that have more than [`InstrumentTerms`] holds.
+    /// The extended terms of instruments that [`InstrumentTerms`] cannot fully describe.
     pub(crate) markets: BTreeMap<InstrumentId, MarketTerms>,
 }
 
@@ -197,12 +204,12 @@ impl Instruments {
         }
     }
 
-    /// Raises the limit of the numbers.
+    /// Raises the upper limit on instrument ids.
     pub(crate) fn raise(&mut self, limit: u32) {
         self.slots.raise(limit);
     }
 
-    /// One more than the highest number in use.
+    /// One more than the highest instrument id in use.
     pub(crate) fn used(&self) -> usize {
         self.slots.used()
     }
@@ -211,7 +218,7 @@ impl Instruments {
         self.slots.get(id.0 as usize)?.as_ref()
     }
 
-    /// The same for one that there was room for at first.
+    /// A cheaper `get` for the fast path. It finds only ids within the table's initial capacity.
     #[inline(always)]
     pub(crate) fn near(&self, id: InstrumentId) -> Option<&Instrument> {
         self.slots.near(id.0)?.as_ref()
@@ -227,8 +234,8 @@ impl Instruments {
         self.slots.get_mut(id.0 as usize)?.as_mut()
     }
 
-    /// Quantities of instruments that were defined before rules 3 are whole numbers. The byte that has the decimals under rules 3 had no
-    /// meaning in their definitions.
+    /// Sets all existing instruments to whole-number quantities when rules version 3 is activated. Their
+    /// definitions may have any value in the quantity decimals byte, which had no meaning before.
     pub(crate) fn begin_quantity_decimals(&mut self) {
         for instrument in self.iter_mut() {
             instrument.terms = instrument.terms.with_quantity_decimals(0);
@@ -239,7 +246,7 @@ impl Instruments {
         self.slots.iter_mut().filter_map(|(_, slot)| slot.as_mut())
     }
 
-    /// The numbers that may be in use, in their order.
+    /// All instrument ids up to the highest in use, in ascending order. Some may be undefined.
     pub(crate) fn numbers(&self) -> impl Iterator<Item = InstrumentId> + use<> {
         (0..).take(self.used()).map(InstrumentId)
     }
@@ -262,7 +269,8 @@ impl Instruments {
         self.markets.get(&id).is_some_and(|terms| terms.is_delisted)
     }
 
-    /// Replaces the terms of an instrument. If the grid changes, none of its orders may be on a ladder.
+    /// Replaces an instrument's terms. If the price grid changes, the caller must first take all its orders
+    /// off their ladders, because ladder keys depend on the grid.
     pub(crate) fn set_market_terms(&mut self, id: InstrumentId, terms: &MarketTerms, base_digits: u8) {
         let instrument = self.existing(id);
         terms.apply_to(&mut instrument.terms);
@@ -284,8 +292,9 @@ impl Instruments {
         }
     }
 
-    /// `ladders` creates its ladders and returns the first. `None` if the number or the symbol is taken, or a value is out of
-    /// range. Quantities have decimals under rules 3.
+    /// Defines an instrument. The `ladders` callback creates its ladders and returns the first one's id.
+    /// Returns `None` if the id or symbol is taken, or a value is out of range. Quantity decimals apply since
+    /// rules version 3.
     pub(crate) fn define(
         &mut self,
         terms: &InstrumentTerms,
@@ -345,7 +354,8 @@ impl Instruments {
     }
 }
 
-/// The decimals that a base asset has beyond those of the instrument's quantities; 0 without one. `None` if it cannot be its base.
+/// How many more decimals the base asset has than the instrument's quantities; 0 without a base asset.
+/// Returns `None` if `base` is not a valid base asset for this instrument.
 pub(crate) fn base_digits(terms: &InstrumentTerms, base: CurrencyId, accounts: &Accounts) -> Option<u8> {
     if base == CurrencyId(0) {
         return Some(0);
@@ -355,8 +365,8 @@ pub(crate) fn base_digits(terms: &InstrumentTerms, base: CurrencyId, accounts: &
     asset.decimals.checked_sub(terms.quantity_decimals())
 }
 
-/// Smallest units of the currency in the value of one quantity unit at one price unit. `None` if the currency is too coarse, or is
-/// missing though fills are settled.
+/// The factor that converts price × quantity into the currency's smallest unit. Returns `None` if the
+/// currency has too few or too many decimals, or if the instrument checks funds but has no currency.
 fn scale(terms: &InstrumentTerms, qty_decimals: u8, accounts: &Accounts) -> Option<u64> {
     let currency = terms.currency;
     if currency == CurrencyId(0) {

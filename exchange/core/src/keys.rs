@@ -1,4 +1,8 @@
-//! API keys, and which session may act for whom: see [`wire::keys`].
+//! API keys, and the authorisation of *agents*: sessions that send requests on behalf of an API key or
+//! another session. See [`wire::keys`].
+//!
+//! Keys and trust are replicated state, so a revocation takes effect at one log position, whichever gateway a
+//! request comes through.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::phases::refuse_extra;
@@ -21,21 +25,22 @@ pub(crate) struct Key {
 /// All keys, and the tokens of sessions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Keys {
-    /// By [`place`].
+    /// The API keys, indexed by [`place`].
     keys: Registry<Key>,
     count: u32,
     used_tokens: BTreeSet<TokenHash>,
     by_participant: BTreeSet<(ParticipantId, SessionId)>,
-    /// Since when a participant has created how many keys by itself.
+    /// For rate limiting: the start of each participant's current window, and the number of keys it has
+    /// created since.
     pub(crate) created: BTreeMap<ParticipantId, (Nanos, u32)>,
     /// The token with which each trusted session must log on.
     pub(crate) trusted: BTreeMap<SessionId, TokenHash>,
-    /// The token of each session's last logon, if that had one.
+    /// The token that each session presented at its last logon, if any.
     logon_tokens: BTreeMap<SessionId, TokenHash>,
     by_logon_token: BTreeSet<(TokenHash, SessionId)>,
 }
 
-/// The place of a key among all keys. That of a session is beyond any.
+/// The index of an API key in the key table. An ordinary session id wraps to an out-of-range index.
 #[inline]
 pub(crate) fn place(key: SessionId) -> usize {
     key.0.wrapping_sub(SessionId::FIRST_KEY.0) as usize
@@ -46,7 +51,7 @@ impl Keys {
         self.keys.get(place(key))
     }
 
-    /// By number.
+    /// Iterates over all API keys in id order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (SessionId, &Key)> + Clone {
         (SessionId::FIRST_KEY.0..).map(SessionId).zip(self.keys.iter())
     }
@@ -55,7 +60,8 @@ impl Keys {
         self.count
     }
 
-    /// Leaves revoked keys without orders out of [`Keys::of`], so that they cost no time. That changes no result.
+    /// Drops revoked keys without open orders from [`Keys::of`], so that later scans skip them. This affects
+    /// only speed.
     pub(crate) fn unlist_revoked(
         &mut self,
         participant: ParticipantId,
@@ -67,13 +73,14 @@ impl Keys {
         }
     }
 
-    /// Revoked and expired ones too, as long as they have orders.
+    /// The participant's API keys. Revoked and expired keys remain listed at least as long as they have open
+    /// orders.
     pub(crate) fn of(&self, participant: ParticipantId) -> impl Iterator<Item = SessionId> {
         let all = (participant, SessionId::FIRST_KEY)..=(participant, SessionId::LAST_KEY);
         self.by_participant.range(all).map(|(_, key)| *key)
     }
 
-    /// The number that a new key with this token would get.
+    /// The id for a new API key with this token. Fails if ids are exhausted or the token was used before.
     fn next_number(&self, token: TokenHash) -> Result<SessionId, RejectReason> {
         match SessionId(SessionId::FIRST_KEY.0 + self.count) {
             number if number > SessionId::LAST_KEY => Err(RejectReason::BookFull),
@@ -101,7 +108,7 @@ impl Keys {
         self.logon_tokens.iter().map(|(session, token)| (*session, *token))
     }
 
-    /// Returns whether it is another one than before.
+    /// Records the token from a session's logon. Returns whether it changed.
     pub(crate) fn set_logon_token(&mut self, session: SessionId, token: TokenHash) -> bool {
         let before = self.logon_tokens.remove(&session).unwrap_or(TokenHash::NONE);
         self.by_logon_token.remove(&(before, session));
@@ -202,7 +209,7 @@ impl Exchange {
 
     // -- clients --------------------------------------------------------------------------------------------
 
-    /// Takes the token of a logon. Without one, the session no longer has that of an earlier logon.
+    /// Records the token that a logon presents. A logon without one clears the session's previous token.
     pub(crate) fn show_token(&mut self, session: SessionId, context: &mut CommandContext<'_>) {
         let shown: LogonToken = context.attachments.value().unwrap_or_default();
         if self.sessions.keys.set_logon_token(session, shown.0) {
@@ -210,7 +217,7 @@ impl Exchange {
         }
     }
 
-    /// The session, and those of its participant that have logged on with the same token.
+    /// This session, plus the other sessions of its participant that logged on with the same token.
     pub(crate) fn sessions_sharing(&self, session: SessionId) -> SmallVec<[SessionId; 4]> {
         let keys = &self.sessions.keys;
         let Some(&token) = keys.logon_tokens.get(&session) else { return smallvec![session] };
@@ -221,15 +228,17 @@ impl Exchange {
             .collect()
     }
 
-    /// What an agent may do for an API key at this time.
+    /// The scopes that `agent` may exercise for an API key. Empty unless the agent is trusted and the key is
+    /// valid at `now`.
     pub(crate) fn key_scopes(&self, agent: SessionId, key: SessionId, now: Nanos) -> Scopes {
         let keys = &self.sessions.keys;
         let valid = keys.get(key).filter(|key| key.state.is_valid_at(now) && keys.is_trusted(agent));
         valid.map_or(Scopes(0), |key| key.state.scopes)
     }
 
-    /// Lets an agent act for the command's session until the end of the command. Otherwise it rejects the command and returns false.
-    /// The rejection is the agent's own event, so that no session can put events into the history of another one.
+    /// Authorises `agent` to act for the command's session until the command ends. On failure, rejects the
+    /// command and returns false. The rejection is reported to the agent, so that no session can inject
+    /// events into another's history.
     #[inline(never)]
     pub(crate) fn begin_acting(
         &mut self,

@@ -1,59 +1,74 @@
-//! The deterministic exchange: sessions, accounts, instruments, order books and matching (docs/internals/matching.md is the rulebook).
+//! The deterministic exchange: sessions, accounts, instruments, order books and matching. The rulebook is
+//! docs/internals/matching.md.
 //!
-//! [`Replica`] executes the frames of the log one after the other with its [`StateMachine`], here the [`Exchange`]. It keeps the running
-//! digest, and the events of the last frame until the driver has published them:
+//! A [`Replica`] applies the frames of the log, in order, to a [`StateMachine`], here the [`Exchange`]. It
+//! maintains the running digest and buffers the events of the last frame until they are published. To drive
+//! it:
 //!
-//! 1. `replica.apply(&frame)?`: after an error, this engine must stop (see [`Divergence`]).
-//! 2. [`Replica::finish_events`] sets the publishing engine in each event, and passes it on to be published.
-//! 3. Now and then: compare `replica.marks()` with those of the other engines at equal positions.
+//! 1. Call `replica.apply(&frame)?`. After an error, this engine must stop (see [`Divergence`]).
+//! 2. Call [`Replica::finish_events`], which records the publishing engine in each event and hands the event
+//!    over for publication.
+//! 3. Periodically compare the digests in `replica.marks()` with those of the other engines at the same log
+//!    positions.
 //!
-//! The way of a new order: `exchange` (dispatch), `new_order` (acceptance), `checks`, `settlement` (funds), `matching`, `open_orders` (the resting
-//! order), `sessions` (reports). Plain limit orders take the short path in `plain`, with the same result. Duplicate ClOrdIDs are
-//! recognised in `cl_ord_ids` and `forgetting`. Transfers of money are in `ledger` (docs/internals/ledger.md). Requests that one session sends for
-//! another, or for an API key, are admitted in `keys`.
+//! A new order passes through `exchange` (dispatch), `new_order` (acceptance), `checks`, `settlement`
+//! (funds), `matching`, `open_orders` (the resting order) and `sessions` (reports). Plain limit orders take
+//! the fast path in `plain`, with the same result. `cl_ord_ids` and `forgetting` detect duplicate ClOrdIDs.
+//! Money transfers are in `ledger` (docs/internals/ledger.md). `keys` authorises requests that one session
+//! sends on behalf of another session or an API key.
 //!
-//! The crate `engine` makes a node of the cluster from all this, and keeps its snapshots.
+//! The `engine` crate wraps all this in a cluster node and stores its snapshots.
 //!
 //! # Invariants
 //!
-//! - The state is a pure function of the [`Limits`] at the start and the executed frames; under rules 4 a new exchange gets its limits from
-//!   the log too. There is no I/O, no clock but the timestamp of the frame, no
-//!   floating point, and no order that depends on a hash.
-//! - Open orders withhold exactly what they need, and money and shares are neither created nor lost.
-//! - The number of an order is the sequence number of its command. Quotes have numbers above all those.
-//! - In the steady state, no command allocates memory but one that ends a call or changes quotes. None copies or rehashes a large store, also if a limit was raised.
-//! - A debug build audits the whole state after every command while it is small (see [`Exchange::audit`]).
+//! - The state is a pure function of the initial [`Limits`] and the executed frames. Since rules version 4, a
+//!   new exchange takes its limits from the log too. There is no I/O, no clock other than the frame's
+//!   timestamp, no floating point, and no ordering that depends on a hash.
+//! - Open orders reserve exactly what they need, and money and shares are neither created nor lost.
+//! - An order's id is the sequence number of the command that entered it. Quote ids lie in a separate, higher
+//!   range.
+//! - In the steady state, only commands that end an auction call or change quotes allocate memory. No command
+//!   copies or rehashes a large store, even after a limit was raised.
+//! - While the state is small, a debug build audits all of it after every command (see [`Exchange::audit`]).
 //!
 //! # Decisions
 //!
-//! - A quote is an order, so books, feeds, funds and drop copies need no second kind. One command enters many, so their numbers derive
-//!   from their events.
-//! - A market order names no price in an auction, and a market buy pays what its fills cost. Its protection price only bounds it.
-//! - What an order reserves is a pure function of one price and its open quantity, so it can always be checked.
-//! - The random end of a call comes from the chain of the log: engines need no source of chance, and members never see a chain.
-//! - Whether an instrument's orders need covered accounts is part of its definition: a venue that settles elsewhere runs the same
-//!   engine.
-//! - The engine's limits decide what is rejected, so they belong to the history: the log founds them, and operators raise them there.
-//!   No store is copied or rehashed for that inside one command: lists have address space for the highest limit, and the entries of an
-//!   index move a few with each command (`raised_limits.rs`).
-//! - Clients count, so ClOrdIDs that differ only in the last character have their index entries in neighbouring cache lines, at most
-//!   eight in each.
-//! - A new order is passed by reference and copied once, when it rests. The record that rests is the one that events show.
-//! - Accounts of the ledger are numbered from 2²⁰ on, above the highest limit for those of the configuration, so that this limit can be
-//!   raised.
-//! - The ledger's hash tables grow bucket by bucket (linear hashing) and its lists grow within reserved addresses, so that no request
-//!   waits while millions of entries move.
-//! - An account moves by one command in the cluster that it leaves. From then on the engine itself turns all money that the account has
-//!   or receives into money for the other cluster. So a move has no steps that a failure could interrupt, coordinators need to know
-//!   nothing of it, and the log says at any time what has not arrived. The account in the other cluster is opened by its owner as any
-//!   other: no cluster takes another one's word for who owns an account.
-//! - Frames wait in the engine's ring, so what they need is known: each is decoded once, and the exchange loads what it needs into the
-//!   caches while it executes the frames before it (`lookahead.rs`).
-//! - Plain limit orders, their cancels, replaces and fills, and plain transfers have a second, short path (`plain`, `ledger/plain.rs`).
-//!   With its steps inlined, the general path still needs half as many instructions again for a new order. The short path rejects
-//!   nothing: it only reads until it knows that the general path would accept, and otherwise leaves the command to that.
-//! - An API key has the number of a session, and an agent sends its requests. So orders, ids and followers know one kind of owner, and
-//!   an event names the agent in bytes that only drop copies used: an answer needs no second event.
+//! - A quote is an order, so books, feeds, funds and drop copies need no special case. One command enters
+//!   many quotes, so their ids derive from event numbers instead of the command's sequence number.
+//! - A market order contributes no candidate price to an auction, and a market buy pays what its fills cost.
+//!   The protection price only limits where the order may trade.
+//! - The amount that an order reserves is a pure function of one price and its open quantity, so it can
+//!   always be recomputed and checked.
+//! - The random end of an auction call derives from the log's hash chain. Engines therefore need no random
+//!   number generator, and members cannot predict the end, because they never see the hash chain.
+//! - Each instrument's definition says whether its orders must be prefunded, so a venue that settles
+//!   elsewhere runs the same engine.
+//! - The engine's capacity limits decide what is rejected, so a replay depends on them. The log therefore
+//!   sets their initial values, and operators raise them through the log. Raising one does not stall the
+//!   engine: lists reserve address space for the highest possible limit, and hash indexes migrate a few
+//!   entries per command (`raised_limits.rs`).
+//! - Clients usually generate ClOrdIDs from a counter. ClOrdIDs that differ only in the last character
+//!   therefore hash to neighbouring cache lines of the index, at most eight per line.
+//! - A new order is passed by reference and copied once, when it rests. Events report the same record that
+//!   rests.
+//! - Ledger accounts are numbered from 2²⁰, above the highest possible limit for configured accounts, so that
+//!   raising that limit causes no overlap.
+//! - The ledger's hash tables grow one bucket at a time (linear hashing) and its lists grow within reserved
+//!   address space, so no request waits while millions of entries move.
+//! - A single command in the source cluster moves an account to another cluster. From then on, the engine
+//!   itself forwards all money that the account has or receives as cross-cluster transfers. So a move has no
+//!   steps that a failure could interrupt, coordinators need not know about it, and the log always shows what
+//!   is still in flight. The owner opens the destination account in the usual way, because no cluster trusts
+//!   another to say who owns an account.
+//! - Frames queue in the engine's ring buffer, so upcoming commands are known in advance. Each frame is
+//!   decoded once, and the exchange prefetches its data while executing earlier frames (`lookahead.rs`).
+//! - Plain limit orders, their cancels, replaces and fills, and plain transfers have a fast path (`plain`,
+//!   `ledger/plain.rs`). Even with its steps inlined, the general path needs 50% more instructions for a new
+//!   order. The fast path never rejects: it only reads until it knows that the general path would accept the
+//!   command, and otherwise falls back to the general path.
+//! - An API key is identified by a session id, and another session, the *agent*, sends its requests. Orders,
+//!   client ids and followers therefore deal with only one kind of owner. An event identifies the agent in
+//!   bytes otherwise used only by drop copies, so a response needs no second event.
 
 #![forbid(unsafe_code)]
 

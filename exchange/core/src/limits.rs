@@ -33,11 +33,12 @@ pub const MAX_MONEY: Money = Money(1 << 100);
 pub const MAX_SHARES: Qty = Qty(1 << 60);
 /// The most decimal places of a currency's smallest unit.
 pub const MAX_CURRENCY_DECIMALS: u8 = 18;
-/// The most decimals that a currency has beyond those of an instrument's price and quantity, and before rules 6 at all.
+/// A currency may have at most this many more decimals than an instrument's price and quantity combined.
+/// Before rules version 6, this also caps a currency's total decimals.
 pub(crate) const MAX_FINER_DECIMALS: u8 = 12;
 /// The most decimal places of a price unit; more could not be told apart within `MAX_PRICE`.
 pub const MAX_PRICE_DECIMALS: u8 = 12;
-/// The highest fee rate, in millionths of a fill's value: all of it.
+/// The highest fee rate, in millionths of a fill's value (100%).
 pub const MAX_FEE: u32 = 1_000_000;
 
 // The value of an order in the finest currency, with the highest fee, fits an i128.
@@ -55,34 +56,36 @@ const _: () = assert!(MAX_PRICE.0 > 0 && MAX_PRICE.0 < i64::MAX);
 // References to orders and ClOrdIDs are u32, with one value for "none".
 const _: () = assert!(MAX_RESTING_ORDERS < u32::MAX && MAX_NAMES < u32::MAX);
 
-/// The capacity of one engine. All but the last two decide what is refused, so they belong to the history. Until rules 4, **every engine of
-/// a cluster, and every replay, must be started with the same**. From rules 4 on the log has them, and they can be raised. The last two only
-/// reserve memory.
+/// The capacity limits of an engine. All but the last two fields affect what is rejected, so a replay depends
+/// on them. Before rules version 4, **every engine of a cluster, and every replay, must start with the same
+/// values**. Since version 4, they are recorded in the log and can be raised. The last two fields only
+/// control preallocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub struct Limits {
-    /// Instrument numbers are below this.
+    /// The exclusive upper bound on instrument ids.
     pub instruments: u32,
-    /// Session numbers are from 1 to below this.
+    /// The exclusive upper bound on session ids, which start at 1.
     pub sessions: u32,
     /// Orders that can be open at one time, over all instruments.
     pub resting_orders: u32,
-    /// ClOrdIDs of orders, replaces and cancels that are remembered, over all sessions. Before rules 3, no more can be used in a
-    /// trading day.
+    /// How many ClOrdIDs of orders, replaces and cancels the engine retains, across all sessions. Before
+    /// rules version 3, this is also the maximum per trading day.
     pub names: u32,
-    /// Account numbers are from 1 to below this.
+    /// The exclusive upper bound on configured accounts' ids, which start at 1.
     pub accounts: u32,
-    /// Pairs of an account and an instrument that it has ordered, held or been limited in.
+    /// The maximum number of holdings. An account has one for each instrument in which it has had orders,
+    /// shares or its own limits.
     pub holdings: u32,
-    /// Participant numbers are from 1 to below this.
+    /// The exclusive upper bound on participant ids, which start at 1.
     pub participants: u32,
-    /// Currency numbers are from 1 to below this.
+    /// The exclusive upper bound on currency ids, which start at 1.
     pub currencies: u32,
-    /// Trades of the day that can be busted or corrected: the last ones.
+    /// How many of the day's most recent trades are kept for busts and corrections.
     pub trades: u32,
-    /// Price levels over all books before memory must grow.
+    /// The number of price levels to preallocate, across all books.
     pub levels: u32,
-    /// Events of one command before memory must grow.
+    /// The number of events per command to preallocate.
     pub events_reserved: u32,
 }
 
@@ -110,9 +113,9 @@ impl Default for Limits {
 pub struct LimitsError {
     /// The field of [`Limits`].
     pub name: &'static str,
-    /// Its value.
+    /// The requested value.
     pub asked: u32,
-    /// Its highest value.
+    /// The highest allowed value.
     pub max: u32,
 }
 
@@ -148,16 +151,18 @@ impl Limits {
         } = value;
     }
 
-    /// The memory that an engine needs if all of it is used, in bytes, without the ledger.
+    /// Estimates an engine's memory at full capacity, in bytes, excluding the ledger.
     #[must_use]
     pub fn memory(&self) -> u64 {
-        /// An order beside its record: quantities and links, expiry, index.
+        /// Bytes per order in addition to its record: quantities and queue links, expiry entry, and index
+        /// entry.
         const ORDER: usize = 32 + 24 + 8;
-        /// A ClOrdID with its age and its place in the index, of which a sixth to a third is used.
+        /// Bytes per ClOrdID: its record, its eviction queue entry, and its share of the index, whose load
+        /// factor is between 1/6 and 1/3.
         const NAME: usize = 64 + 16 + 16;
-        /// Terms of an instrument, and its ladders.
+        /// Bytes per instrument, for its terms and ladders.
         const INSTRUMENT: usize = 512;
-        /// A participant or an account without its money.
+        /// Bytes per participant or account, excluding balances.
         const PARTY: usize = 96;
         let part = |count: u32, bytes: usize| u64::from(count) * bytes as u64;
         part(self.resting_orders, size_of::<Order>() + ORDER)
@@ -172,13 +177,14 @@ impl Limits {
             + part(self.levels, 48)
     }
 
-    /// The limits that decide what is refused; the reserved memory is left out. All engines of one history have the same.
+    /// Only the limits that affect what is rejected, with the preallocation sizes zeroed. All engines that
+    /// execute the same log must agree on these.
     #[must_use]
     pub fn deciding(&self) -> Self {
         Self { levels: 0, events_reserved: 0, ..*self }
     }
 
-    /// The first limit that differs: its name, its value here, and its value there.
+    /// The first limit that differs, as its name, its value in `self` and its value in `other`.
     #[must_use]
     pub fn first_difference(&self, other: &Self) -> Option<(&'static str, u32, u32)> {
         let pairs = self.named().into_iter().zip(other.named());
@@ -187,7 +193,7 @@ impl Limits {
             .find(|(_, here, there)| here != there)
     }
 
-    /// Name, value and highest value of each.
+    /// The name, value and maximum of each limit.
     fn named(&self) -> [(&'static str, u32, u32); 11] {
         [
             ("instruments", self.instruments, MAX_INSTRUMENTS),
@@ -204,7 +210,8 @@ impl Limits {
         ]
     }
 
-    /// How many orders can be open under rules 3. Half of the ClOrdIDs are left for others then.
+    /// The maximum number of open orders since rules version 3. Their ClOrdIDs cannot be evicted, so they may
+    /// fill at most half of the ClOrdID table.
     pub(crate) fn most_open_orders(&self) -> u32 {
         self.resting_orders.min(self.names / 2)
     }

@@ -1,11 +1,13 @@
-//! Prefetching. While the exchange executes one command, it loads the memory that the next ones will need.
+//! Prefetching. While the exchange executes one command, it loads the memory that upcoming (*announced*)
+//! commands will need.
 //!
-//! A cancel finds its order in dependent loads: the index, the ClOrdID, the order, its neighbours. Each can take as long as executing a
-//! command. So announced cancels wait in a queue, and each new one lets those before it take a step. Commands that need no such steps pay
-//! nothing for them.
+//! A cancel reaches its order through dependent loads: the index bucket, the ClOrdID record, the order, and
+//! its neighbours. Each cache miss can cost as much as a whole command. Announced cancels therefore enter a
+//! pipeline, which advances whenever another is announced. Commands that need no such loads pay nothing for
+//! it.
 //!
-//! All this reads the state and changes nothing in it. What it finds may be outdated when the command is executed, so that looks whether it
-//! is still there.
+//! Prefetching never changes the replicated state. Its results may be stale by the time the command executes,
+//! so execution verifies them.
 
 use crate::accounts::HoldingId;
 use crate::cl_ord_ids::ClOrdIdRef;
@@ -17,22 +19,23 @@ use wire::command::{
 };
 use wire::{AccountId, ClOrdId, Command, InstrumentId, Price, Seq, SessionId};
 
-/// While fewer ClOrdIDs are in use, what orders need is mostly in the caches, and looking for it takes longer than it saves.
+/// Below this many stored ClOrdIDs, order data is mostly cached already, and prefetching costs more than it
+/// saves.
 const CACHED_CL_ORD_IDS: usize = 1 << 17;
-/// The same for holdings and for instruments.
+/// Up to these counts, holdings and instruments are assumed to be cached and are not prefetched.
 const CACHED_HOLDINGS: usize = 2_048;
 const CACHED_INSTRUMENTS: usize = 256;
 
-/// Announced commands that are remembered by their numbers: a power of two.
+/// The size of the rings that hold prefetch results by sequence number. Must be a power of two.
 pub(crate) const REMEMBERED: usize = 32;
 const _: () = assert!(REMEMBERED.is_power_of_two() && REMEMBERED > LOOKAHEAD);
 
-/// How many commands of its kind are announced between two steps of a command.
+/// The distance between two pipeline stages, counted in announced commands of the same kind.
 const STEP: usize = 2;
 const QUEUE_LEN: usize = 8;
 const _: () = assert!(3 * STEP < QUEUE_LEN);
 
-/// The last announced commands of one kind.
+/// A prefetch pipeline: a ring of the most recently announced commands of one kind.
 #[derive(Clone, Debug)]
 struct Queue<T> {
     items: [T; QUEUE_LEN],
@@ -40,14 +43,14 @@ struct Queue<T> {
 }
 
 impl<T> Queue<T> {
-    /// The place of a new one, which still has the oldest.
+    /// Advances the ring and returns the slot for the new command. The slot still contains the oldest entry.
     #[inline(always)]
     fn advance(&mut self) -> &mut T {
         self.newest = self.newest.wrapping_add(1);
         self.due_for(0)
     }
 
-    /// The one that takes this step now.
+    /// The entry that has now reached pipeline stage `step`.
     #[inline(always)]
     fn due_for(&mut self, step: usize) -> &mut T {
         &mut self.items[self.newest.wrapping_sub(step * STEP) % QUEUE_LEN]
@@ -58,7 +61,8 @@ impl<T> Queue<T> {
 #[derive(Clone, Copy, Debug)]
 struct Change {
     seq: u64,
-    /// The hash of the ClOrdID that it names; that ClOrdID and its order, as far as they are found.
+    /// The hash of the request's OrigClOrdID. Later stages fill in the matching record (`cl_ord_id`) and its
+    /// order (`slot`).
     hash: u64,
     cl_ord_id: ClOrdIdRef,
     slot: Slot,
@@ -70,19 +74,20 @@ struct Entry {
     instrument: InstrumentId,
     side: Side,
     price: Price,
-    /// 0 in a replace.
+    /// 0 for a replace, which carries no account.
     account: AccountId,
 }
 
-/// What is known of the announced commands.
+/// The prefetch state of upcoming orders, cancels and replaces.
 #[derive(Clone, Debug)]
 pub(crate) struct Lookahead {
     changes: Queue<Change>,
-    /// The number of the last announced change, and how often the queue must advance until that has taken all steps.
+    /// The sequence number of the last announced cancel or replace. `unfinished` is how many more times the
+    /// pipeline must advance to take it through all stages.
     last_change: u64,
     unfinished: usize,
     entries: Queue<Entry>,
-    /// The ClOrdID that a command probably names, by its number.
+    /// The probable OrigClOrdID record of each upcoming command, indexed by sequence number.
     named: [ClOrdIdRef; REMEMBERED],
 }
 
@@ -102,7 +107,8 @@ impl Default for Lookahead {
 }
 
 impl Exchange {
-    /// The ClOrdID that this command probably names if it was announced; else any.
+    /// A hint for the slot of this command's OrigClOrdID. It is arbitrary if the command was not prefetched,
+    /// so the caller must verify it.
     #[inline(always)]
     pub(crate) fn probably_named(&self, Seq(seq): Seq) -> ClOrdIdRef {
         self.lookahead.named[seq as usize % REMEMBERED]
@@ -156,7 +162,8 @@ impl Exchange {
         self.advance_changes(seq, hash);
     }
 
-    /// Called before a change is executed. When no more are announced, the last ones take their steps from here.
+    /// Called before a cancel or replace executes. Drains the prefetch pipeline when no new announcements are
+    /// advancing it.
     #[inline(always)]
     pub(crate) fn finish_changes(&mut self, Seq(now): Seq) {
         if self.lookahead.last_change.wrapping_sub(now) < LOOKAHEAD as u64 / 2
@@ -173,7 +180,8 @@ impl Exchange {
         self.advance_changes(seq, hash);
     }
 
-    /// The steps after the index: the ClOrdID; the order; what changes when it leaves the book.
+    /// Advances the cancel and replace pipeline. After the index bucket, its stages prefetch the ClOrdID
+    /// record, then the order, then whatever changes when the order leaves the book.
     #[inline(always)]
     fn advance_changes(&mut self, seq: u64, hash: u64) {
         let Self { cl_ord_ids: ids, orders, lookahead, .. } = self;
@@ -201,7 +209,8 @@ impl Exchange {
         }
     }
 
-    /// The steps: the instrument and the index of holdings; ladders, holding and money; the page of the level.
+    /// Adds an order to the order-entry pipeline. Its stages prefetch the instrument and the holdings index,
+    /// then the ladders, holding and balance, then the page with the price level.
     #[inline(never)]
     fn announce_entry(&mut self, session: SessionId, terms: &Terms, account: AccountId) {
         let Terms { instrument, side, price, .. } = *terms;

@@ -9,24 +9,25 @@ use wire::{
     Seq,
 };
 
-/// One sequenced command with all that a state machine may know of it. Nothing else may change the outcome: no clock, no address,
-/// not the epoch in which it is executed again.
+/// A sequenced command, with everything that a state machine may know about it. The outcome must not depend
+/// on anything else, such as a clock, an address, or the epoch in which the command is replayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sequenced<'a> {
-    /// Its log position.
+    /// The command's log position.
     pub at: Position,
-    /// The sequencer's timestamp, ns: the only clock there is. Only a `ResetTime` takes it back.
+    /// The sequencer's timestamp in nanoseconds, which is the state machine's only clock. It goes backwards
+    /// only at a `ResetTime`.
     pub timestamp: Nanos,
-    /// The gateway that sent it, or the sequencer.
+    /// The node that sent the command: a gateway, or the sequencer itself.
     pub source: NodeId,
-    /// The incarnation of that gateway.
+    /// The incarnation of the sending gateway.
     pub incarnation: Incarnation,
     /// The command itself.
     pub command: Command<'a>,
 }
 
 impl<'a> Sequenced<'a> {
-    /// The command of a frame; an error if its body is not of its kind.
+    /// Decodes the command in a frame. Fails if the body does not match the frame's kind.
     pub fn of(frame: &Frame<'a>) -> Result<Self, FrameError> {
         let header = frame.header();
         Ok(Self {
@@ -46,16 +47,17 @@ impl Sequenced<'_> {
     }
 }
 
-/// A deterministic service on the cluster: the same commands in the same order give the same events, in every process and at
-/// every time. It reads no clock, draws no random numbers and does no I/O.
+/// A deterministic service on the cluster: the same commands in the same order give the same events, in every
+/// process and at every time. It reads no clock, draws no random numbers and does no I/O.
 ///
 /// [`crate::Replica`] drives it and keeps the running digest.
 pub trait StateMachine: Sized {
     /// The version of what [`StateMachine::snapshot`] writes. Every change of its layout needs a new one.
     const SNAPSHOT_VERSION: u32;
 
-    /// Whether this build can execute the command as it was meant. It cannot if the command activates newer rules: guessing would
-    /// make this engine diverge from the others, so the replica stops before it.
+    /// Checks that this build can execute the command. It cannot if the command activates a newer rules
+    /// version. The replica then stops before the command, because continuing would make it diverge from the
+    /// other engines.
     fn knows(&self, input: &Sequenced<'_>) -> Result<(), UnknownRules> {
         let _ = input;
         Ok(())
@@ -64,8 +66,8 @@ pub trait StateMachine: Sized {
     /// Applies one command and writes its events into `events`. Their order is part of the outcome.
     fn apply(&mut self, input: &Sequenced<'_>, events: &mut EventSink);
 
-    /// Applies one command with the extension behind its body ([`Frame::extension`]). A machine that knows no extensions applies
-    /// the body alone.
+    /// Applies a command together with the extension that follows its body ([`Frame::extension`]). The
+    /// default implementation ignores the extension.
     fn apply_extended(
         &mut self,
         input: &Sequenced<'_>,
@@ -76,7 +78,8 @@ pub trait StateMachine: Sized {
         self.apply(input, events);
     }
 
-    /// Applies one command with its attachments ([`Frame::attachments`]). A machine that knows none applies the rest.
+    /// Applies a command together with its attachments ([`Frame::attachments`]). The default implementation
+    /// ignores the attachments.
     fn apply_attached(
         &mut self,
         input: &Sequenced<'_>,
@@ -88,8 +91,9 @@ pub trait StateMachine: Sized {
         self.apply_extended(input, extension, events);
     }
 
-    /// Applies a command of rules 6 or later. `input` has its position and time, and a `Tick` in its place, which is all that a
-    /// machine applies that does not know the command.
+    /// Applies an `ExtraCommand`, a kind added in rules version 6 or later. `input` carries its position and
+    /// timestamp, with a placeholder `Tick` as the command. The default implementation applies only that
+    /// tick.
     fn apply_extra(
         &mut self,
         input: &Sequenced<'_>,
@@ -101,7 +105,7 @@ pub trait StateMachine: Sized {
         self.apply(input, events);
     }
 
-    /// Skips such a command; see [`StateMachine::skip`].
+    /// Skips a quarantined `ExtraCommand`; see [`StateMachine::skip`].
     fn skip_extra(
         &mut self,
         input: &Sequenced<'_>,
@@ -113,17 +117,17 @@ pub trait StateMachine: Sized {
         self.skip(input, events);
     }
 
-    /// A command will be applied soon, behind those that were announced before it. The machine may load the memory that this will
-    /// need. It must not change its state.
+    /// Hints that a command will be applied soon, after those announced earlier. The machine may prefetch the
+    /// memory that the command needs, but must not change its state.
     fn announce(&mut self, seq: Seq, command: &Command<'_>) {
         let _ = (seq, command);
     }
 
-    /// Skips a command that made an engine panic, and answers its sender. The content of the command must not be used: it may
-    /// change nothing in the state.
+    /// Skips a quarantined command, one that made an engine panic, and responds to its sender. The command's
+    /// content must not be acted on or affect the state.
     fn skip(&mut self, input: &Sequenced<'_>, events: &mut EventSink);
 
-    /// The same for a command with attachments.
+    /// Like [`StateMachine::skip`], for a command with attachments.
     fn skip_attached(&mut self, input: &Sequenced<'_>, attachments: Attachments<'_>, events: &mut EventSink) {
         let _ = attachments;
         self.skip(input, events);
@@ -132,8 +136,8 @@ pub trait StateMachine: Sized {
     /// Writes the whole state, in an order that depends on the state alone.
     fn snapshot(&self, to: &mut impl Write) -> io::Result<()>;
 
-    /// The machine that wrote these bytes. `self` is a new one, whose limits and capacity stay. Bytes that do not fit them are
-    /// refused.
+    /// Restores the state from a snapshot. `self` must be a fresh machine, and supplies the limits and
+    /// preallocated memory. Fails if the snapshot is incompatible with those limits.
     fn restore(self, from: &mut impl Read) -> Result<Self, SnapshotError>;
 
     /// XXH3-64 of the snapshot: equal states have equal digests.

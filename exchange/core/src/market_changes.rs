@@ -1,7 +1,8 @@
-//! Ticks, lots and fees that change while orders rest, and delisting (docs/internals/matching.md, section 8). Rules 6.
+//! Changes to ticks, lots and fees while orders are resting, and delisting (docs/internals/matching.md,
+//! section 8). Since rules version 6.
 //!
-//! Open orders keep their prices, quantities, places and fees. The keys of ladders count the *grid*, a price step that divides both the
-//! ticks and the prices of open orders.
+//! Open orders keep their prices, quantities, time priority and fees. Ladder keys are therefore in units of
+//! the *grid*, a price step that divides both the new ticks and the prices of all open orders.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
@@ -40,7 +41,7 @@ impl Exchange {
         context.events.attach(attached.get());
     }
 
-    /// These terms with the parts that the command sets; `None` if one is invalid.
+    /// Returns `terms` with the command's changes applied; `None` if any change is invalid.
     pub(crate) fn changed_terms(
         &self,
         terms: &MarketTerms,
@@ -53,7 +54,8 @@ impl Exchange {
         Some(changed)
     }
 
-    /// Gives the terms the grid that the open orders need, and the instrument these terms.
+    /// Installs new terms. If the price grid changes, refines it to divide every open order's price and
+    /// re-keys the orders, preserving their priority.
     fn replace_terms(&mut self, id: InstrumentId, terms: &mut MarketTerms) {
         let before = self.instruments.existing(id).market;
         let mut slots: Vec<Slot> = Vec::new();
@@ -107,7 +109,8 @@ impl Exchange {
         self.instruments.markets[&id].fees(tier)
     }
 
-    /// Checks the prices against the instrument's tick table and the value against its minimum, unless the order has had them `before`.
+    /// Checks an order's prices against the tick table, and its value against the minimum. For a replace,
+    /// `before` holds the old terms: an unchanged price passes, as does a value that is not lowered.
     #[inline(never)]
     pub(crate) fn check_further_terms(
         &self,
@@ -123,7 +126,8 @@ impl Exchange {
             return Err(RejectReason::StopPriceRefused);
         }
         let instrument = self.instruments.get(terms.instrument).expect("it has terms");
-        // Without a limit or a stop price, the value is estimated. Without a reference price it is unknown.
+        // Value an order without a limit or stop price at the reference price. If there is none, the value is
+        // unknown and the order passes.
         let value = |terms: &Terms| {
             let price = [terms.price, terms.stop_price, instrument.reference]
                 .into_iter()

@@ -1,7 +1,8 @@
-//! What an order without a limit costs, and how much an amount of money buys. Rules 6.
+//! Funding of market orders, and sizing of orders by cash amount. Since rules version 6.
 //!
-//! The price of a market buy is not known in advance. While it waits, money is withheld at an estimate. In continuous trading nothing is
-//! withheld, and it pays for each fill from what is available. For an auction the rest is withheld once the price is known.
+//! A market buy's price is not known in advance. While the order waits, it reserves money at an estimated
+//! price. In continuous trading it reserves nothing, and pays for each fill from the available balance. In an
+//! auction, its reservation is topped up once the price is known.
 
 use crate::checks;
 use crate::exchange::{CommandContext, Exchange};
@@ -16,34 +17,34 @@ use wire::market::Fees;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{AccountId, ClOrdId, Money, ParticipantId, Price, Qty};
 
-/// An order that would come in now.
+/// A hypothetical incoming order, used to probe the book without trading.
 #[derive(Clone, Copy)]
 pub(crate) struct Taker<'a> {
     pub(crate) terms: &'a Terms,
     pub(crate) limit: Price,
     pub(crate) participant: ParticipantId,
     pub(crate) fees: Fees,
-    /// The most that it takes.
+    /// The maximum quantity to take.
     pub(crate) qty: Qty,
 }
 
-/// What the book has for a [`Taker`].
+/// The liquidity that a [`Taker`] could match immediately.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Offered {
     pub(crate) qty: Qty,
-    /// In the currency's unit.
+    /// The total value, in the currency's smallest unit.
     pub(crate) value: i128,
-    /// The worst price among it; 0 for nothing.
+    /// The worst price reached; 0 if no level was reached.
     last: Price,
 }
 
-/// The money and the value that an order is checked for.
+/// The amounts used in an order's funds and risk checks.
 pub(crate) struct Valuation {
     /// See [`Order::funded_at`].
     pub(crate) funded_at: Price,
-    /// For the limit of an order's value.
+    /// The value to check against the account's order value limit.
     pub(crate) value: i128,
-    /// What a buy pays at once, beside what is withheld.
+    /// What a buy pays immediately from the available balance, in addition to its reservation.
     pub(crate) cost: i128,
 }
 
@@ -52,20 +53,20 @@ pub(crate) fn cost(fees: Fees, value: i128) -> i128 {
     value + fee(value, fees.taker)
 }
 
-/// What must be withheld for a market buy at this price, beyond what is.
+/// The additional money that a market buy must reserve to trade at `price`.
 pub(crate) fn further_funds(order: &Order, price: Price, market: &MatchingTerms) -> i128 {
     required_funds(market, order.fees, price, order.leaves())
         - required_funds(market, order.fees, order.funded_at, order.leaves())
 }
 
-/// How many whole lots there are in a quantity, which may be beyond any order's.
+/// Rounds a quantity down to a multiple of the lot size, after clamping it to the range of `u64`.
 fn down_to_lot(qty: i128, market: &MatchingTerms) -> u64 {
     let qty = u64::try_from(qty.max(0)).unwrap_or(u64::MAX);
     qty - qty % market.lot
 }
 
 impl Exchange {
-    /// What an order could be filled with at once, for at most `amount`.
+    /// Walks the book to find what an order could fill immediately, up to a total value of `amount` if given.
     pub(crate) fn offered(
         &self,
         taker: &Taker<'_>,
@@ -97,7 +98,8 @@ impl Exchange {
         found
     }
 
-    /// The quantity of a level that self-trade prevention leaves to an order, and whether the order gets beyond the level.
+    /// The quantity that the taker can match at this level under self-trade prevention, and whether it can
+    /// continue to the next level.
     fn offered_at(&self, level: &Level, taker: &Taker<'_>, market: &MatchingTerms) -> (u64, bool) {
         let is_own = |slot: &Slot| self.orders.tag(*slot) == taker.participant.0;
         let mode = self.self_trade_of(taker.participant, taker.terms.self_trade);
@@ -110,16 +112,17 @@ impl Exchange {
             (SelfTrade::CancelOldest, _) => {
                 (queue.filter(|slot| !is_own(slot)).map(|slot| self.orders.leaves(slot).0).sum(), true)
             }
-            // What an iceberg shows next stands behind the own order.
+            // Count only displayed quantity, because an iceberg's next slice would queue behind the
+            // participant's own order.
             (_, Algorithm::PriceTime) => {
                 (queue.take_while(|slot| !is_own(slot)).map(|slot| self.orders.shown(slot).0).sum(), false)
             }
-            // There self-trade prevention acts before anything is shared.
+            // These algorithms apply self-trade prevention to the whole level before allocating anything.
             (_, Algorithm::LeadMarketMaker | Algorithm::ProRata) => (0, false),
         }
     }
 
-    /// The valuation of an order without a limit. `at_once`: it trades as it comes in.
+    /// Values an order without a limit price. `at_once` says whether the order matches on entry.
     #[inline(never)]
     pub(crate) fn value_market_order(
         &self,
@@ -132,7 +135,7 @@ impl Exchange {
         let estimate =
             if checks::is_stop(taker.terms) { taker.terms.stop_price } else { instrument.reference };
         let offered = if at_once { self.offered(taker, None, market, context) } else { Offered::default() };
-        // What is not offered now may trade in an auction, so it has a value too.
+        // Also value the quantity that cannot fill now, because it may trade in an auction.
         let price =
             [offered.last, estimate].into_iter().find(|price| *price != Price(0)).unwrap_or(taker.limit);
         let funded_at = match taker.terms.side {
@@ -144,7 +147,8 @@ impl Exchange {
         Valuation { funded_at, value, cost: cost(taker.fees, offered.value) }
     }
 
-    /// The quantity of an order for an amount: at its limit, or what the book has for the amount now.
+    /// Converts a cash amount to an order quantity, using the limit price or, for a market order, the current
+    /// book.
     pub(crate) fn quantity_for(
         &self,
         order: &NewOrder,
@@ -172,15 +176,16 @@ impl Exchange {
                 let qty = Qty(down_to_lot(MAX_QTY.0.into(), market));
                 let taker =
                     Taker { terms, limit, participant, fees: self.fees_for(market, participant), qty };
-                // Orders from before a change of the lot can leave an odd quantity.
+                // Round down again, because orders that predate a lot size change can contribute odd lots.
                 Ok(Qty(down_to_lot(self.offered(&taker, Some(amount), market, context).qty.0.into(), market)))
             }
-            // Their price is not known yet, so they could cost more than the amount.
+            // Stops and at-the-close market orders trade later at an unknown price, so they could cost more
+            // than the amount.
             OrderType::Market | OrderType::Stop => Err(RejectReason::UnsupportedOrder),
         }
     }
 
-    /// Whether an incoming order pays for its fills from the money that is available.
+    /// Whether an incoming order pays for its fills from the available balance instead of a reservation.
     #[inline]
     pub(crate) fn pays_as_it_trades(order: &Order, market: &MatchingTerms) -> bool {
         order.funded_at == Price(0) && order.side() == Side::Buy && market.is_funded()
@@ -190,7 +195,7 @@ impl Exchange {
         self.accounts.cash(account, market.currency).available.0
     }
 
-    /// How much of its open quantity such an order can pay for at this price.
+    /// How much of a market buy's open quantity the account's available balance can pay for at this price.
     #[inline(never)]
     pub(crate) fn affordable(&self, order: &Order, price: Price, market: &MatchingTerms) -> Qty {
         let available = self.available(order.view.account, market);
@@ -199,7 +204,7 @@ impl Exchange {
             return order.leaves();
         }
         let (mut low, mut high) = (0, order.leaves().0.div_ceil(market.lot));
-        // The fee is rounded, so a division would not be exact.
+        // Use a binary search over lots, because fee rounding makes a division inexact.
         while high - low > 1 {
             let middle = low.midpoint(high);
             (low, high) = if can_pay(middle * market.lot) { (middle, high) } else { (low, middle) };
@@ -207,13 +212,13 @@ impl Exchange {
         Qty(low * market.lot)
     }
 
-    /// The market buys that wait for an auction, if they have to pay.
+    /// The queue of market buys waiting for an auction, if the instrument checks funds.
     pub(crate) fn market_buys(&self, market: &MatchingTerms) -> Option<&Level> {
         self.orders.level_at(market.at_close(), MarketOrders::key(Side::Buy)).filter(|_| market.is_funded())
     }
 
-    /// Withholds for the market buys of an auction what they cost at its price, and cancels those that cannot pay. Returns whether
-    /// there were such.
+    /// Tops up each market buy's reservation to the auction price, and cancels the buys that cannot pay.
+    /// Returns whether any were cancelled.
     pub(crate) fn fund_market_buys(
         &mut self,
         price: Price,
@@ -239,7 +244,8 @@ impl Exchange {
         has_cancelled
     }
 
-    /// Rules 6 begin: market orders that stand in a book at their protection price get their own queue.
+    /// When rules version 6 is activated, moves market orders that rest in the book at their protection price
+    /// to their own queue.
     pub(crate) fn separate_market_orders(&mut self) {
         for id in self.instruments.numbers() {
             let Some(market) = self.instruments.get(id).map(|instrument| instrument.market) else { continue };

@@ -1,4 +1,4 @@
-//! Commands and times that affect many orders: mass cancels and expiry.
+//! Mass cancels and order expiry.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
@@ -15,13 +15,14 @@ pub(crate) enum OrderScope<'a> {
     All,
     Instrument(InstrumentId),
     Session(SessionId),
-    /// Each is named once.
+    /// The orders of these sessions, each listed only once.
     Sessions(&'a [SessionId]),
-    /// The same, and the instruments without checks: there an order of any session may name any account.
+    /// The orders of these sessions, plus all orders in instruments without account checks, where any session
+    /// may use any account.
     SessionsOrUnchecked(&'a [SessionId]),
 }
 
-/// The orders of its own that a client's mass request selects.
+/// The filter by which a client's mass request selects its own orders.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OwnOrders {
     pub(crate) session: SessionId,
@@ -47,7 +48,8 @@ impl OwnOrders {
 }
 
 impl Exchange {
-    /// Calls `act` for every open order that matches, in the order of their numbers. It also receives their count, which is returned.
+    /// Calls `act` for every matching open order, by ascending order id. The number of matches is passed to
+    /// `act` and returned.
     pub(crate) fn for_each_order(
         &mut self,
         scope: OrderScope<'_>,
@@ -95,7 +97,8 @@ impl Exchange {
         count
     }
 
-    /// Cancels every open order for which `choice` gives a reason, in the order of their numbers, and returns their count.
+    /// Cancels every open order for which `choice` returns a reason, by ascending order id. Returns how many
+    /// were cancelled.
     pub(crate) fn cancel_all(
         &mut self,
         scope: OrderScope<'_>,
@@ -112,7 +115,7 @@ impl Exchange {
         )
     }
 
-    /// Checks a client's request for many orders, and notes its message number.
+    /// Validates a client's mass request and records its MsgSeqNum.
     pub(crate) fn check_mass_request(
         &mut self,
         own: &OwnOrders,
@@ -145,7 +148,8 @@ impl Exchange {
         }
     }
 
-    /// Cancels the client's own orders, and those of the sessions with its token; now or after a delay.
+    /// Cancels the orders of the client's session and of the sessions that share its logon token. With a
+    /// delay, sets a dead man's switch instead.
     fn cancel_own(
         &mut self,
         own: &OwnOrders,

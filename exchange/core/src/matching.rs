@@ -1,5 +1,12 @@
-//! Continuous matching: an incoming order against the other side of the book, by the instrument's allocation algorithm, with self-trade
-//! prevention; and the stop orders that its trades trigger.
+//! Continuous matching, self-trade prevention and the triggering of stop orders.
+//!
+//! An incoming order sweeps the opposite side of the book, best price first, and trades at the resting
+//! orders' prices. The instrument's allocation algorithm decides who is filled within a level. Each match is
+//! settled at once and reported to the maker, then to the taker. The remainder rests or is cancelled, so the
+//! book is never left crossed in continuous trading. A price outside the volatility corridor starts an
+//! auction instead of trading.
+//!
+//! Stops are triggered after the sweep, one at a time, because each can trade and trigger others.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
@@ -21,10 +28,10 @@ enum SelfTradeAction {
     CancelIncoming,
 }
 
-/// Why an incoming order trades no further.
+/// Why an incoming order stopped matching.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SweepEnd {
-    /// It is filled, or finds nothing more that it accepts and can pay.
+    /// The order is filled, or no liquidity remains that is within its limit and that it can pay for.
     Done,
     SelfTrade,
     /// The next price lies outside the corridor.
@@ -39,7 +46,7 @@ pub(crate) struct Match {
     pub(crate) qty: Qty,
 }
 
-/// What a match is for one side.
+/// The details of a match that differ between its two sides.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct MatchSide {
     pub(crate) contra: OrderId,
@@ -49,7 +56,7 @@ pub(crate) struct MatchSide {
 }
 
 impl Exchange {
-    /// Matches an incoming order. The rest of it goes into the book or is cancelled.
+    /// Matches an incoming order, then rests or cancels any remainder.
     pub(crate) fn match_incoming(
         &mut self,
         order: &mut Order,
@@ -61,7 +68,8 @@ impl Exchange {
         if let Some(reason) = self.unfillable_reason(order, market, arrival, context) {
             return self.cancel_incoming(order, market, reason, context);
         }
-        // Most orders do not trade at once, and only the ladder's own record says so.
+        // Most orders do not trade on entry. This check reads only the ladder's own record, not a price
+        // level.
         let crosses = |exchange: &Self, order: &Order| {
             let best = exchange.best_price(market, order.side().opposite());
             best.is_some_and(|price| order.accepts(price))
@@ -89,7 +97,8 @@ impl Exchange {
         self.cancel_incoming(order, market, reason, context);
     }
 
-    /// A buy without a limit that comes in pays as it trades, so nothing stays withheld for it.
+    /// Releases the estimated reservation of an incoming market buy, which pays for each fill from the
+    /// available balance instead.
     #[inline(always)]
     fn release_estimate(&mut self, order: &mut Order, market: &MatchingTerms) {
         if order.is_unpriced() && order.side() == Side::Buy && self.rules.market_buys_pay_their_cost() {
@@ -97,7 +106,8 @@ impl Exchange {
         }
     }
 
-    /// Turns a stop into an order for the book, and reports that. `comes_in`: it is matched next.
+    /// Activates a stop order and reports `Triggered`. `comes_in` says whether the caller will match the
+    /// order next.
     pub(crate) fn trigger(
         &mut self,
         order: &mut Order,
@@ -110,15 +120,17 @@ impl Exchange {
         if !comes_in || !self.rules.triggers_report_balances() {
             return self.report_order(context, order.addressee(), &triggered);
         }
-        // It may rest without another event.
+        // Release the reservation now, so that `Triggered` reports the new balances. The order may go on to
+        // rest without any further event.
         self.release_estimate(order, market);
         self.report_change(context, order.addressee(), (order.view.account, market.id), &triggered);
     }
 
-    /// Interrupts trading. The rest of the incoming order takes part in the auction if it may rest.
+    /// Starts a volatility interruption. The incoming order's remainder joins the auction if it may rest, and
+    /// is cancelled otherwise.
     #[cold]
     fn interrupt_at(&mut self, order: &mut Order, market: &MatchingTerms, context: &mut CommandContext<'_>) {
-        // A market order was accepted without a place among the open orders.
+        // A market order skipped the capacity check on entry, because it was not expected to rest.
         let has_place = order.terms().order_type != wire::command::OrderType::Market
             || self.check_share(order.session, order.participant).is_ok();
         if order.is_immediate() || !has_place {
@@ -129,7 +141,8 @@ impl Exchange {
         self.interrupt(market.id, context);
     }
 
-    /// The reason to cancel an order at once: it needs a minimum fill (or all of it), and the book does not offer that.
+    /// Returns a cancel reason if a fill-or-kill or minimum-quantity order cannot get, or cannot pay for, its
+    /// required quantity right now.
     fn unfillable_reason(
         &self,
         order: &Order,
@@ -159,7 +172,8 @@ impl Exchange {
         self.orders.tag(slot) == order.participant.0
     }
 
-    /// Matches while the order has open quantity and accepts the best price of the other side. `BUYS`: whether it is a buy.
+    /// Matches the taker against the opposite side while it has open quantity and the best price is within
+    /// its limit. `BUYS` says whether the taker is a buy.
     #[inline(never)]
     fn sweep<const BUYS: bool>(
         &mut self,
@@ -245,7 +259,8 @@ impl Exchange {
             }
             instrument.last = price;
             instrument.reference = price;
-            // The next incoming order will probably meet this one.
+            // Prefetch the order now at the top of the book, which the next incoming order will probably
+            // match.
             if let Some(level) = self.orders.best(other) {
                 self.orders.prefetch(level.first());
             }
@@ -253,8 +268,9 @@ impl Exchange {
         end
     }
 
-    /// The best price lies outside the corridor. That interrupts trading only if the order would trade there, so self-trade prevention
-    /// acts first. `None` if it has, and the order continues.
+    /// Handles a best price outside the corridor. Trading is interrupted only if the taker would really trade
+    /// at that price, so self-trade prevention runs first. Returns `None` if that removed a resting order and
+    /// the sweep should continue.
     #[cold]
     fn reach_corridor(
         &mut self,
@@ -274,7 +290,8 @@ impl Exchange {
             .then_some(SweepEnd::SelfTrade)
     }
 
-    /// Matches the best level by an algorithm that shares the incoming quantity among its orders. They are filled in the order of time.
+    /// Matches the best level under pro-rata or lead-market-maker allocation. The fills are executed in time
+    /// priority.
     #[inline(never)]
     fn match_level(
         &mut self,
@@ -299,7 +316,8 @@ impl Exchange {
         self.scratch.allocations = allocations;
     }
 
-    /// How much of the incoming order each order of the best level fills, in the order of time. Orders that fill nothing are left out.
+    /// Allocates the incoming quantity among the orders of the best level, listed in time priority. Orders
+    /// that get nothing are omitted.
     fn allocate(&self, side: Side, wanted: Qty, market: &MatchingTerms, allocations: &mut Vec<(Slot, Qty)>) {
         let level = self.orders.best(market.book(side.opposite()));
         let level = level.expect("the caller has looked at the best level");
@@ -337,14 +355,15 @@ impl Exchange {
         allocations.retain(|(_, part)| *part > Qty(0));
     }
 
-    /// Shows the next part of an iceberg order, behind all others of its price.
+    /// Displays an iceberg order's next slice and moves the order to the back of its price level.
     #[inline(never)]
     fn replenish(&mut self, slot: Slot) {
         let display_qty = self.orders.order(slot).display_qty();
         self.orders.replenish(slot, display_qty);
     }
 
-    /// One match, reported to the maker, then to the taker. False if the maker is filled completely.
+    /// Executes one match and reports it to the maker, then to the taker. Returns false if the maker is
+    /// completely filled.
     #[inline(never)]
     fn execute_match(
         &mut self,
@@ -387,7 +406,8 @@ impl Exchange {
         stays
     }
 
-    /// Fills an order on a ladder, and removes it if nothing is left. Returns it as a party of the trade, and whether it stays.
+    /// Fills a resting order, and removes it if nothing is left. Returns its side of the trade and whether
+    /// the order is still open.
     pub(crate) fn fill_resting(
         &mut self,
         slot: Slot,
@@ -407,7 +427,8 @@ impl Exchange {
         let party = self.party(&order, side.rate, fee, context);
         let report = fill_report(&order, matched, side, fee);
         self.report_change(context, order.addressee(), order.subject(), &report);
-        // The trade becomes a user of the attachments, and a filled order ceases to be one.
+        // The order's attachments are reference-counted, and the trade needs them in case of a bust. A
+        // partial fill adds a reference; a complete fill hands over the order's own.
         if left > Qty(0) {
             self.echoes.share(order.echo);
         }
@@ -420,7 +441,8 @@ impl Exchange {
         (party, left > Qty(0))
     }
 
-    /// An order as one party of a trade. Its fill report must be the next event.
+    /// Builds the order's side of a trade record. The order's fill report must be the next event, because the
+    /// record stores that event's number.
     fn party(&self, order: &Order, rate: i32, fee: wire::Money, context: &CommandContext<'_>) -> TradeParty {
         let (execution, told_by) = if self.rules.corrections_change_the_orders() {
             (context.events.outbound(), LastReport::Fill)
@@ -462,7 +484,8 @@ impl Exchange {
         });
     }
 
-    /// The trade that the next one replaces can no longer be busted.
+    /// Finalises the oldest stored trade if the next trade will evict it. It can then no longer be busted, so
+    /// release its attachments and record its price as settled.
     #[inline(always)]
     pub(crate) fn settle_oldest_trade(&mut self) {
         if let Some(oldest) = self.trades.next_to_drop().filter(|_| self.rules.busts_restore_prices()) {
@@ -518,7 +541,8 @@ impl Exchange {
         SelfTradeAction::Continue
     }
 
-    /// Takes less than its open quantity from an order, which keeps its place.
+    /// Reduces a resting order by `by`, which must be less than its open quantity. The order keeps its time
+    /// priority.
     pub(crate) fn reduce_resting(
         &mut self,
         slot: Slot,
@@ -535,7 +559,8 @@ impl Exchange {
         self.report_change(context, addressee, (view.account, market.id), &Restated { order: view });
     }
 
-    /// Applies self-trade prevention to all orders of the same participant on the best level, in the order of time.
+    /// Applies self-trade prevention, in time priority, to every order on the best level that belongs to the
+    /// taker's participant.
     #[inline(never)]
     fn prevent_self_trades_at_best_level(
         &mut self,
@@ -557,8 +582,8 @@ impl Exchange {
         SelfTradeAction::Continue
     }
 
-    /// Triggers stop orders whose price was traded, one at a time, until there is none: each can trade and trigger others. Quotes
-    /// that are due to be pulled go before each.
+    /// Triggers the stop orders whose stop price has been reached, one at a time, since each can trade and
+    /// trigger others. Before each stop, pulls any quotes whose market-maker protection has tripped.
     pub(crate) fn trigger_stops(&mut self, market: &MatchingTerms, context: &mut CommandContext<'_>) {
         while let Some((low, high)) = context.traded_range {
             if self.protections.has_due() {
@@ -578,7 +603,8 @@ impl Exchange {
                 let reason = remainder_reason(&order);
                 self.cancel_incoming(&mut order, market, reason, context);
             } else {
-                // Trading was interrupted after its price had traded.
+                // A volatility interruption began after the stop price was reached, so the order joins the
+                // auction.
                 self.rest_order(&order, market);
             }
         }
@@ -586,7 +612,7 @@ impl Exchange {
     }
 }
 
-/// Why the rest of an order that cannot stay is cancelled.
+/// The cancel reason for the unfilled remainder of an order that cannot rest.
 fn remainder_reason(order: &Order) -> CancelReason {
     if order.is_unpriced() { CancelReason::NoLiquidity } else { CancelReason::ImmediateRemainder }
 }

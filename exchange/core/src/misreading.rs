@@ -1,5 +1,5 @@
-//! A planted fault for tests: an exchange that misreads some orders, so that its engine diverges from the others. Only in builds with
-//! `--cfg lockstep_planted`, like all of `cluster::planted`.
+//! A planted fault for tests: an exchange that misreads some orders, so that its engine diverges from the
+//! others. Only in builds with `--cfg lockstep_planted`, like all of `cluster::planted`.
 
 use crate::exchange::Exchange;
 pub use app::{Misreading, PlantedMisreading};
@@ -27,7 +27,7 @@ impl Exchange {
         self.misreading = misreading;
     }
 
-    /// Which orders it misreads.
+    /// Which orders this exchange misreads.
     #[must_use]
     pub fn misreading(&self) -> Misreading {
         self.misreading

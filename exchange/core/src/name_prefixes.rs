@@ -1,31 +1,33 @@
-//! Which names of accounts a customer may open. Rules 7.
+//! Restricts the account names that a customer may open. Since rules version 7.
 //!
-//! Deposits are sent to names, so a customer must not take one that an operator will give to someone else. Colons divide a name into
-//! parts, and its *prefix* is the first one.
+//! Deposits are addressed by account name, so a customer must not be able to squat on a name that an operator
+//! will later give to someone else. Colons divide a name into parts, and the first part is its *prefix*.
 
 use crate::exchange::Exchange;
 use std::collections::BTreeMap;
 use wire::customers::owner_in_name;
 use wire::{AccountId, AccountName, ParticipantId};
 
-/// The prefixes of the accounts that operators have opened, each with its only owner or [`SHARED`].
+/// Maps each name prefix that operators have used to its sole owner, or to [`SHARED`].
 pub(crate) type NamePrefixes = BTreeMap<AccountName, ParticipantId>;
 
 const SHARED: ParticipantId = ParticipantId(0);
 
-/// With its colon, so that an empty one has a key too.
+/// The key for a name's prefix. It includes the colon, so that an empty prefix has a key too.
 fn prefix_of(name: &str) -> Option<AccountName> {
     AccountName::key_of(&name.as_bytes()[..=name.find(':')?]).ok()
 }
 
 impl Exchange {
-    /// Marks the account with which a customer is created. Later customers will have its prefix too.
+    /// Marks a participant as a customer by recording its first account. Reserves that account's prefix as
+    /// shared, because later customers will use it too.
     pub(crate) fn make_customer(&mut self, participant: ParticipantId, first: AccountId, name: AccountName) {
         self.accounts.participant_mut(participant).expect("it owns an account").first_account = first;
         self.reserve_prefix(name, SHARED);
     }
 
-    /// An operator has opened this account for this owner.
+    /// Reserves the prefix of an account that an operator opened for `owner`. A prefix used for several
+    /// owners becomes shared.
     pub(crate) fn reserve_prefix(&mut self, name: AccountName, owner: ParticipantId) {
         let (kept, own) =
             (self.ledger.strings.kept.get(&crate::ledger::strings::of_account(name)), name.to_id().text());
@@ -35,7 +37,9 @@ impl Exchange {
         }
     }
 
-    /// Whether a name is closed to this participant. The nearest account above it decides, unless operators use its prefix for others.
+    /// Whether this participant is a customer that may not open the name. The name belongs to the owner of
+    /// its nearest existing ancestor account. If operators use the prefix for others, that ancestor must
+    /// exist and be more specific than the bare prefix.
     pub(crate) fn is_closed_name(&self, name: &str, participant: ParticipantId) -> bool {
         let Some(prefix) = prefix_of(name).filter(|_| self.first_account(participant).is_some()) else {
             return false;
@@ -48,7 +52,8 @@ impl Exchange {
             let above =
                 AccountName::key_of(&name.as_bytes()[..end]).ok().and_then(|above| self.find_account(&above));
             if let Some(terms) = above.and_then(|account| self.accounts.terms(account)) {
-                // Anyone can open the account `users`, which must not give it `users:4712`.
+                // Anyone can open an account named `users`, so owning it must not grant the right to open
+                // `users:4712`.
                 return terms.participant != participant || is_reserved && !name[..end].contains(':');
             }
         }

@@ -1,7 +1,11 @@
-//! New orders: checked in the order that the rulebook gives, accepted, then matched or put on a ladder.
+//! New orders: validation, acceptance, and routing to the matcher or to a ladder.
 //!
-//! What every order passes is always inlined, here and in the files that this one uses: the calls were a tenth of its instructions. What few
-//! orders need is not, so that the rest lies close together.
+//! The checks run in the order that the rulebook specifies, and the first failure is reported. Only an order
+//! that passes all of them consumes its ClOrdID and reserves funds, so a rejection leaves nothing to undo.
+//!
+//! Functions that every order runs through are always inlined, here and in the modules called from here,
+//! because call overhead would make up a tenth of an order's instructions. Rarely needed code stays out of
+//! line to keep the hot code compact.
 
 use crate::accounts::{Account, Accounts, Holding, HoldingId};
 use crate::checks::{self, RiskRequest};
@@ -42,18 +46,18 @@ impl From<RejectReason> for Refusal {
     }
 }
 
-/// What the checks of a new order have found.
+/// Values computed while checking a new order, which are reused to open it.
 pub(crate) struct Admission {
     pub(crate) market: MatchingTerms,
-    /// The worst price at which it can trade.
+    /// The worst price at which the order may trade.
     limit: Price,
     funded_at: Price,
     ladder: LadderKind,
     participant: ParticipantId,
-    /// Its account's holding in the instrument, if there is one yet.
+    /// The account's holding in the instrument, or `HoldingId::NONE` if it has none yet.
     holding: HoldingId,
     fees: Fees,
-    /// The money to withhold for it.
+    /// The amount to reserve for the order.
     money: i128,
 }
 
@@ -65,7 +69,7 @@ pub(crate) enum Arrival {
 }
 
 impl Order {
-    /// What its account withholds for it.
+    /// The fields that determine what the account reserves for this order.
     pub(crate) fn exposure(&self) -> Exposure {
         Exposure { holding: self.holding, side: self.side(), limit: self.funded_at, fees: self.fees }
     }
@@ -99,7 +103,8 @@ impl Exchange {
         self.route_order(&mut order, &admission.market, Arrival::New, context);
     }
 
-    /// Makes the order that has passed its checks, uses its ClOrdID, and withholds what it needs.
+    /// Creates an order that has passed its checks, records its ClOrdID as used, and reserves its funds or
+    /// shares.
     #[inline(always)]
     pub(crate) fn open_order(
         &mut self,
@@ -111,7 +116,7 @@ impl Exchange {
     ) -> Order {
         let Admission { ref market, limit, funded_at, ladder, participant, holding, fees, money } =
             *admission;
-        // Its state is set when the order comes to rest, or is closed.
+        // The ClOrdID's state is a placeholder until the order rests or closes.
         let cl_ord_id_ref =
             self.cl_ord_ids.insert(key, view.order, ClOrdIdState::Redirect(ClOrdIdRef::NONE), now);
         let is_poison = cfg!(lockstep_planted) && is_poison({ view.cl_ord_id }.as_bytes());
@@ -143,7 +148,9 @@ impl Exchange {
         order
     }
 
-    /// The order with the quantity that its amount comes to; or why it is refused, unless its session or its ClOrdID is a reason first.
+    /// Applies the command's attachments: converts an order by cash amount to a quantity, or returns the
+    /// gateway's reason for rejecting the order. The caller reports such an error only if the session and
+    /// ClOrdID checks pass.
     #[inline(never)]
     fn complete_order(
         &self,
@@ -161,8 +168,8 @@ impl Exchange {
         })
     }
 
-    /// From rules 2 on, the rejection of a duplicate carries the state of the earlier order, so that the client does not take that one for
-    /// rejected.
+    /// Reports a rejected order. Since rules version 2, the rejection of a duplicate ClOrdID includes the
+    /// original order's state, so that the client does not conclude that the original was rejected.
     #[cold]
     fn report_rejection(
         &mut self,
@@ -192,7 +199,7 @@ impl Exchange {
         }
     }
 
-    /// The checks of a new order.
+    /// Runs all checks on a new order: first the session, then the ClOrdID, then the terms.
     #[inline(always)]
     fn check_new_order(
         &mut self,
@@ -302,7 +309,7 @@ impl Exchange {
         Ok(Admission { market, limit, funded_at, ladder, participant, holding, fees, money })
     }
 
-    /// Refuses an order whose ClOrdID is in use, or may be.
+    /// Rejects an order whose ClOrdID was already used, or cannot be shown to be unused.
     #[cold]
     fn refuse_used(&mut self, order: &NewOrder, context: &CommandContext<'_>) -> Result<(), Refusal> {
         let key = &self.cl_ord_ids.key(order.session, order.cl_ord_id);
@@ -315,7 +322,8 @@ impl Exchange {
         Err(Refusal { reason: RejectReason::DuplicateClOrdId, original })
     }
 
-    /// Whether there is room for another order, its ClOrdIDs, and its account's holding. Returns the holding if there is one.
+    /// Checks that there is capacity for another order, its ClOrdIDs and its account's holding. Returns the
+    /// holding if it already exists.
     #[inline(always)]
     fn check_room(
         &self,
@@ -323,7 +331,7 @@ impl Exchange {
         (account, participant): (AccountId, ParticipantId),
         rests: bool,
     ) -> Result<Option<HoldingId>, RejectReason> {
-        // Each open order keeps one ClOrdID free for its cancel, unless the oldest are forgotten.
+        // Without eviction, one ClOrdID slot must stay free for each open order, so that it can be cancelled.
         let cl_ord_ids =
             if self.rules.forgets_old_ids() { 1 } else { self.orders.len() + 1 + usize::from(rests) };
         if rests && self.orders.is_full() || self.cl_ord_ids.remaining() < cl_ord_ids {
@@ -341,8 +349,9 @@ impl Exchange {
         Ok(holding)
     }
 
-    /// Whether the participant may have another open order: it can have as many as there is still room for. So one alone gets half of
-    /// the room, and there is always some for others. A session without a participant counts by itself.
+    /// Enforces fair sharing of order capacity: a participant may add an order only while it has fewer open
+    /// orders than there are free slots. A single participant can thus take at most half, leaving capacity
+    /// for others. A session without a participant is counted on its own.
     #[inline(always)]
     pub(crate) fn check_share(
         &self,
@@ -399,7 +408,8 @@ impl Exchange {
         }
     }
 
-    /// Whether the account has the permission for this order. Without a holding or a base asset there is no position to close.
+    /// Checks that the account's trading permission allows this order. A close-only account needs a holding
+    /// or a base asset, since it otherwise has no position to close.
     #[inline(always)]
     pub(crate) fn check_permission(
         &self,
@@ -408,7 +418,8 @@ impl Exchange {
         holding: Option<HoldingId>,
         request: &RiskRequest,
     ) -> Result<(), RejectReason> {
-        // Where accounts are not checked, the caller has not looked for the holding.
+        // For instruments without account checks, the caller has not looked up the holding, which may carry
+        // its own permission.
         let known = if Accounts::require_account(market.checks) {
             holding
         } else {
@@ -447,7 +458,7 @@ impl Exchange {
         checks::check_risk_limits(limits, held, request)
     }
 
-    /// Whether it is a post-only order that would match now.
+    /// Whether the order is post-only and would match immediately.
     #[inline(always)]
     pub(crate) fn would_match(&self, terms: &Terms, limit: Price, market: &MatchingTerms) -> bool {
         let best = || self.best_price(market, terms.side.opposite());
@@ -494,7 +505,8 @@ impl Exchange {
             }
     }
 
-    /// Cancels an order that is on a ladder. `request` is the ClOrdID of the cancel request, if there was one.
+    /// Cancels an order that is on a ladder. `request` is the ClOrdID of the cancel request, if there was
+    /// one.
     pub(crate) fn cancel_resting(
         &mut self,
         slot: Slot,
@@ -515,7 +527,7 @@ impl Exchange {
         self.orders.vacate(slot);
     }
 
-    /// Cancels an order that is on no ladder.
+    /// Cancels an incoming order, which is not on a ladder.
     pub(crate) fn cancel_incoming(
         &mut self,
         order: &mut Order,
@@ -530,7 +542,7 @@ impl Exchange {
     }
 }
 
-/// An order of which nothing is filled yet.
+/// Builds the view of a new, unfilled order.
 #[inline(always)]
 pub(crate) fn new_view(order: OrderId, terms: Terms, cl_ord_id: ClOrdId, account: AccountId) -> OrderView {
     OrderView {
@@ -546,7 +558,7 @@ pub(crate) fn new_view(order: OrderId, terms: Terms, cl_ord_id: ClOrdId, account
     }
 }
 
-/// Closes an order that is not filled any further: releases what its account withholds, and records how it ended.
+/// Closes a cancelled or expired order: releases its reservation and records its final status.
 #[inline(always)]
 fn close_order(
     order: &mut Order,

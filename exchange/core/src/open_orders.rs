@@ -1,4 +1,5 @@
-//! The records of open orders. Each has two cache lines. What few orders need stands in a table beside them.
+//! Storage for open orders. Each order's record fills two cache lines. Fields that few orders need, the *rare
+//! terms*, live in a side table to keep the record that small.
 
 use crate::accounts::HoldingId;
 use crate::checks;
@@ -16,7 +17,7 @@ use wire::{
     AccountId, ClOrdId, InstrumentId, Nanos, Notional, OrderId, ParticipantId, Price, Qty, SessionId,
 };
 
-/// What every open order has; see [`Order`] for the fields.
+/// The stored fields common to all open orders; see [`Order`] for their meaning.
 #[derive(Clone, Debug)]
 #[repr(C, align(64))]
 pub(crate) struct OrderRecord {
@@ -31,12 +32,12 @@ pub(crate) struct OrderRecord {
     pub(crate) lost_cl_ord_id: bool,
     has_rare_terms: bool,
     cl_ord_id: ClOrdId,
-    /// Its price, or else the place of its [`RareTerms`].
+    /// The limit price or, if `has_rare_terms`, the index of the order's [`RareTerms`].
     price_or_place: i64,
     qty: Qty,
     cum: Qty,
     leaves: Qty,
-    /// In two halves, since a `u128` must be aligned to 16 bytes.
+    /// Stored as two halves, because a `u128` would need 16-byte alignment.
     notional: [u64; 2],
     pub(crate) account: AccountId,
     pub(crate) fees: Fees,
@@ -50,7 +51,8 @@ pub(crate) struct OrderRecord {
 
 const _: () = assert!(size_of::<OrderRecord>() == 128);
 
-/// The fields in which stops, icebergs, market orders and those with a date differ from a limit order in the book.
+/// The fields in which stops, icebergs, market orders and good-till-date orders differ from a plain resting
+/// limit order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct RareTerms {
     price: Price,
@@ -89,7 +91,7 @@ impl RareTerms {
 }
 
 impl OrderRecord {
-    /// The record of a limit order for the book, without other terms.
+    /// Builds a record as if the order were a plain limit order, ignoring any rare terms.
     #[inline(always)]
     pub(crate) fn plain(order: &Order) -> Self {
         let OrderView { terms, notional, .. } = order.view;
@@ -165,7 +167,8 @@ impl OrderRecord {
         }
     }
 
-    /// The whole order if it has no rare terms. If it has, they and its price are wrong.
+    /// Expands the record to a full order without reading the side table. If the order has rare terms, those
+    /// fields and the price will be wrong.
     #[inline(always)]
     pub(crate) fn without_rare_terms(&self) -> Order {
         self.with(&RareTerms::of_limit_order(Price(self.price_or_place)))
@@ -175,14 +178,14 @@ impl OrderRecord {
         self.has_rare_terms
     }
 
-    /// Takes over what [`Order::fill`] has changed.
+    /// Copies the fields that [`Order::fill`] changes.
     #[inline(always)]
     pub(crate) fn set_filled(&mut self, view: &OrderView) {
         (self.status, self.cum, self.leaves, self.notional) =
             (view.status, view.cum, view.leaves, halves(view.notional));
     }
 
-    /// Takes over the terms of a replace. Neither they nor the record may have rare ones.
+    /// Applies a replace in place. Neither the old nor the new terms may include rare terms.
     #[inline(always)]
     pub(crate) fn replace(&mut self, terms: &Terms, leaves: Qty, cl_ord_id: ClOrdId) {
         (self.order_type, self.time_in_force) = (terms.order_type, terms.time_in_force);
@@ -231,11 +234,12 @@ fn halves(notional: Notional) -> [u64; 2] {
     [notional.0 as u64, (notional.0 >> 64) as u64]
 }
 
-/// The order store with the rare terms of its orders. Queues and ladders are those of the store.
+/// The order store plus the side table of rare terms. It dereferences to the store for queue and ladder
+/// operations.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenOrders {
     store: OrderStore<OrderRecord>,
-    /// A vacant place keeps its last terms.
+    /// The side table of rare terms. A freed slot keeps its contents until it is reused.
     rare: ReservedVec<RareTerms>,
     vacant: ReservedVec<u32>,
 }
@@ -257,7 +261,7 @@ impl DerefMut for OpenOrders {
 }
 
 impl OpenOrders {
-    /// Address space is reserved for so many orders with rare terms. More are moved once.
+    /// Address space is reserved for this many orders with rare terms. Growing beyond it relocates the table.
     const RESERVED_RARE: usize = 1 << 26;
 
     pub(crate) fn new(room: Room) -> Self {
@@ -266,7 +270,8 @@ impl OpenOrders {
         Self { store: OrderStore::new(room), rare, vacant }
     }
 
-    /// A copy of an order. That of a vacated slot stays until the next order is inserted or changed.
+    /// Returns a copy of an order. A removed order remains readable until the next order is inserted or
+    /// changed.
     #[inline(always)]
     pub(crate) fn order(&self, slot: Slot) -> Order {
         self.complete(self.store.order(slot))
@@ -293,7 +298,7 @@ impl OpenOrders {
         self.store.slots().map(|(slot, record)| (slot, self.complete(record)))
     }
 
-    /// The same, without the cost of completing them.
+    /// Iterates over the raw records, which is cheaper than expanding each to an `Order`.
     pub(crate) fn records(&self) -> impl Iterator<Item = (Slot, &OrderRecord)> {
         self.store.slots()
     }
@@ -306,7 +311,7 @@ impl OpenOrders {
         slot
     }
 
-    /// Changes an order.
+    /// Expands an order, applies `change` to it, and writes it back.
     #[inline(always)]
     pub(crate) fn change<R>(&mut self, slot: Slot, change: impl FnOnce(&mut Order) -> R) -> R {
         let (mut order, place) = (self.order(slot), self.record(slot).rare_place());
@@ -316,7 +321,8 @@ impl OpenOrders {
         result
     }
 
-    /// Completes a record that was written as a plain one. An order keeps the `place` that it had.
+    /// Adds the rare terms, if any, to a record that was just written as a plain one. An order that already
+    /// has a side-table slot (`place`) keeps it.
     #[inline(always)]
     fn set_rare_terms(&mut self, slot: Slot, place: Option<usize>, rare: RareTerms) {
         if place.is_none() && rare == RareTerms::of_limit_order(rare.price) {
@@ -366,12 +372,12 @@ impl OpenOrders {
     #[inline(always)]
     fn release_rare_terms(&mut self, slot: Slot) {
         if let Some(place) = self.record(slot).rare_place() {
-            // There are no more places than slots.
+            // The cast is lossless: the side table has no more slots than the order store.
             self.vacant.push(place as u32);
         }
     }
 
-    /// Whether each place of rare terms is either vacant or belongs to one order.
+    /// Whether each slot of the side table is either free or used by exactly one order.
     pub(crate) fn has_consistent_rare_terms(&self) -> bool {
         let used = self.store.slots().filter_map(|(_, record)| record.rare_place());
         let mut places: Vec<_> = used.chain(self.vacant.iter().map(|place| *place as usize)).collect();

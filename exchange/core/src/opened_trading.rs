@@ -1,8 +1,8 @@
-//! Trading for accounts that were opened by name. Rules 6.
+//! Trading from ledger accounts, which are opened by name. Since rules version 6.
 //!
-//! Such an account has no record for trading: its holdings are made by its first orders, and only limits that an operator sets are
-//! stored. It trades where orders are covered by its money. Readers of the log keep its balances from the events, so every event about
-//! one of its orders has them.
+//! Such an account has no stored trading record: its first orders create its holdings, and risk limits are
+//! stored only if an operator sets them. It can trade only instruments that check funds. Followers of the log
+//! track its balances from events, so every event about one of its orders includes them.
 
 use crate::accounts::{Account, Holding};
 use crate::echoes::EchoId;
@@ -15,14 +15,16 @@ use wire::market::Balances;
 use wire::{AccountId, EventBody, InstrumentId, ParticipantId, SessionId};
 
 impl Exchange {
-    /// An opened account as the checks of an order in this instrument see it; `None` if there is none that could trade there.
+    /// Builds a temporary `Account` for an opened account, for the order checks. Returns `None` if the
+    /// account does not exist or opened accounts cannot trade this instrument.
     #[inline(never)]
     pub(crate) fn opened_trader(&self, number: AccountId, market: &MatchingTerms) -> Option<Account> {
         let terms =
             self.accounts.opened.terms(number).filter(|_| market.is_funded() && self.rules.has_assets())?;
         let rights = self.accounts.opened_rights.get(&number).copied();
         let is_limited = self.accounts.participant(terms.participant).is_some_and(|found| found.is_limited);
-        // Fills cannot be refused, so they would pass the bounds of a balance, and stay behind when an account has moved.
+        // Accounts with balance bounds and moved accounts may not trade. Fills cannot be rejected, so they
+        // could breach the bounds, and their proceeds would not be forwarded.
         let has_bounds = |currency| self.ledger.settings.bounds.contains_key(&(number, currency));
         let (defaults, fits_defaults) = self.default_limits((number, terms.participant), market.id);
         let may_trade = (terms.status, terms.overdraft) == (AccountStatus::Open, Overdraft::Refused)
@@ -36,7 +38,8 @@ impl Exchange {
         Some(account)
     }
 
-    /// Whether there is room for the balances that the fills of an opened account change.
+    /// Checks that an opened account has, or can get, a balance slot for each currency that its fills would
+    /// change.
     #[inline(never)]
     pub(crate) fn check_balance_places(
         &self,
@@ -48,14 +51,16 @@ impl Exchange {
         if lacks_place { Err(RejectReason::BookFull) } else { Ok(()) }
     }
 
-    /// The owner of an account that an operator's command about trading may name.
+    /// The owner of an account that can be used for trading: a configured account or, since rules version 6,
+    /// an opened one.
     pub(crate) fn trading_owner(&self, account: AccountId) -> Option<ParticipantId> {
         let terms =
             self.accounts.terms(account).filter(|_| account < FIRST_ACCOUNT || self.rules.has_assets());
         terms.map(|terms| terms.participant)
     }
 
-    /// An operator has set limits or a permission of an account. `restricts`: they are not the defaults.
+    /// Records that an operator has set an account's risk limits or permission. If they differ from the
+    /// defaults (`restricts`), marks the owner as limited.
     pub(crate) fn record_rights(&mut self, account: AccountId, restricts: bool) {
         if account >= FIRST_ACCOUNT {
             self.accounts.rights_of_opened(account);
@@ -66,7 +71,8 @@ impl Exchange {
         }
     }
 
-    /// Rules 6 begin.
+    /// When rules version 6 is activated, marks every participant that already has a restricted account as
+    /// limited.
     pub(crate) fn find_limited_participants(&mut self) {
         let restricts = |limits: &RiskLimits, permission| {
             *limits != RiskLimits::default() || permission != Permission::Trade
@@ -90,7 +96,7 @@ impl Exchange {
         holdings.any(|id| is_in_use(self.accounts.holding(id)))
     }
 
-    /// Reports a change of an order or trade of this account in this instrument.
+    /// Reports an event about an order or trade. For an opened account, attaches its current balances.
     #[inline(always)]
     pub(crate) fn report_change<B: EventBody>(
         &mut self,
@@ -107,11 +113,13 @@ impl Exchange {
         self.echoes.release(echo);
     }
 
-    /// An order's attachments with the balances of its account, for one more user.
+    /// Returns the order's attachments extended with its account's balances. The caller must release the
+    /// returned reference.
     #[inline(never)]
     fn with_balances(&mut self, echo: EchoId, account: AccountId, instrument: InstrumentId) -> EchoId {
         let market = self.instruments.existing(instrument).market;
-        // There an order may name any number.
+        // In an instrument that does not check funds, the order's account id may be arbitrary, so attach no
+        // balances.
         if !market.is_funded() {
             self.echoes.share(echo);
             return echo;

@@ -1,5 +1,6 @@
-//! Open orders, and the list of each session's. The order store (crate `book`) keeps their queues, and what is open and shown of them. Of a
-//! closed order, [`crate::cl_ord_ids`] keeps the outcome for the rest of the day.
+//! The `Order` type, and the index of each session's open orders. The order store (crate `book`) tracks their
+//! queues and their open and displayed quantities. Once an order closes, [`crate::cl_ord_ids`] keeps its
+//! outcome until it is evicted or the day ends.
 
 use crate::accounts::HoldingId;
 use crate::checks;
@@ -25,7 +26,7 @@ pub(crate) fn accepts(side: Side, limit: Price, price: Price) -> bool {
     }
 }
 
-/// One kind of its instrument's ladders.
+/// Which of its instrument's ladders an order belongs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum LadderKind {
     Book,
@@ -35,34 +36,36 @@ pub(crate) enum LadderKind {
     AtClose,
 }
 
-/// One order, while a command works on it. [`crate::open_orders`] keeps the open ones.
+/// The working copy of an order during a command. [`crate::open_orders`] stores open orders in a more compact
+/// form.
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
     /// The order as reports show it; always up to date.
     pub(crate) view: OrderView,
-    /// The worst price at which it trades: its limit, or its protection price.
+    /// The worst price at which the order may trade: its limit or its protection price.
     pub(crate) limit: Price,
-    /// The price at which money is withheld for a buy: its limit, but see [`crate::market_orders`].
+    /// The price at which a buy reserves money. This is the limit price, except for [market
+    /// orders](crate::market_orders).
     pub(crate) funded_at: Price,
-    /// The fees under which it was accepted.
+    /// The fee rates in force when the order was accepted.
     pub(crate) fees: Fees,
     pub(crate) echo: EchoId,
     pub(crate) session: SessionId,
     /// The session's participant when the order was entered; 0 for none.
     pub(crate) participant: ParticipantId,
-    /// The ClOrdID that it has now.
+    /// The slot of the order's current ClOrdID.
     pub(crate) cl_ord_id_ref: ClOrdIdRef,
-    /// The holding of its account; none in an instrument without account checks.
+    /// The account's holding; `HoldingId::NONE` in an instrument without account checks.
     pub(crate) holding: HoldingId,
     pub(crate) timer: Timer,
     pub(crate) session_links: SessionLinks,
     pub(crate) ladder: LadderKind,
-    /// An earlier ClOrdID of it is forgotten, so it is found by its number too.
+    /// Whether one of the order's former ClOrdIDs was evicted. If so, the order is also indexed by order id.
     pub(crate) lost_cl_ord_id: bool,
 }
 
 impl Order {
-    /// A placeholder, to touch memory with.
+    /// A dummy order for prefaulting memory.
     pub(crate) fn filler() -> Self {
         let terms = Terms::limit(InstrumentId(0), Side::Buy, Price(0), Qty(0));
         let view = OrderView {
@@ -97,12 +100,12 @@ impl Order {
         self.view.order
     }
 
-    /// Where its reports go, and what is attached to them.
+    /// The session that receives the order's reports, and the attachments that they echo.
     pub(crate) fn addressee(&self) -> (SessionId, EchoId) {
         (self.session, self.echo)
     }
 
-    /// Its account and its instrument.
+    /// The order's account and instrument.
     pub(crate) fn subject(&self) -> (AccountId, InstrumentId) {
         (self.view.account, self.instrument())
     }
@@ -124,7 +127,7 @@ impl Order {
         self.view.leaves
     }
 
-    /// The quantity that it shows when it enters the book, and again each time that this is filled.
+    /// The quantity to display when the order enters the book, and each time an iceberg is replenished.
     pub(crate) fn display_qty(&self) -> Qty {
         let (display, leaves) = (self.view.terms.display, self.leaves());
         if display == Qty(0) { leaves } else { display.min(leaves) }
@@ -162,7 +165,7 @@ impl Order {
     }
 }
 
-/// The neighbours of an order in the list of its session, by the time of entering the book.
+/// An order's links in its session's doubly linked list, which is ordered by time of entry.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SessionLinks {
     later: Slot,
@@ -187,23 +190,23 @@ struct SessionList {
     orders: u32,
 }
 
-/// The open orders of each session as a linked list, so that a search for one session's orders visits no others; their count for each
-/// participant; those that are found by their numbers; and the quotes.
+/// Secondary indexes of the open orders: a linked list per session, so that a per-session search visits no
+/// other orders; a count per participant; a partial index by order id; and the quotes.
 #[derive(Clone, Debug)]
 pub(crate) struct SessionOrders {
     sessions: Registry<SessionList>,
-    /// The same for API keys.
+    /// The order list of each API key.
     keys: Registry<SessionList>,
     participants: Registry<u32>,
-    /// Orders that have lost a ClOrdID.
+    /// An index by order id. It contains only orders that have lost a former ClOrdID to eviction.
     by_number: HashIndex,
     quotes: BTreeMap<QuoteKey, Slot>,
 }
 
-/// What a session has one quote for at most.
+/// Identifies a quote. A session has at most one per instrument and side.
 pub(crate) type QuoteKey = (SessionId, InstrumentId, Side);
 
-/// Mixes the number of an order, which rises.
+/// Hashes an order id. Ids are sequential, so their bits need mixing.
 fn number_hash(order: OrderId) -> u64 {
     let product = u128::from(order.0) * 0x9E37_79B9_7F4A_7C15_u128;
     product as u64 ^ (product >> 64) as u64
@@ -220,14 +223,14 @@ impl SessionOrders {
         }
     }
 
-    /// Raises the limits of the exchange to these.
+    /// Raises the indexes' capacities to match `limits`.
     pub(crate) fn raise(&mut self, limits: &Limits) {
         self.sessions.raise(limits.sessions);
         self.participants.raise(limits.participants);
         self.by_number.raise(limits.resting_orders as usize);
     }
 
-    /// There are so many API keys.
+    /// Makes sure that there are order lists for `count` API keys.
     pub(crate) fn raise_keys(&mut self, count: u32) {
         self.keys.raise(count);
     }
@@ -245,7 +248,7 @@ impl SessionOrders {
         }
     }
 
-    /// Moves a few entries of the index if it has grown. Returns whether there are more.
+    /// Migrates a few entries of the order id index after a resize. Returns whether any remain.
     pub(crate) fn move_index_entries(&mut self, orders: &OrderStore<OrderRecord>) -> bool {
         let hash_of = |slot| number_hash(orders.order(Slot::at(slot)).id());
         self.by_number.move_entries(hash_of, |slot| orders.prefetch(Slot::at(slot)));
@@ -269,7 +272,7 @@ impl SessionOrders {
         *list = SessionList { latest: slot, orders: list.orders + 1 };
     }
 
-    /// Must be called before the order leaves the order store.
+    /// Removes an order from all indexes. Must be called before the order leaves the order store.
     #[inline(always)]
     pub(crate) fn remove(&mut self, slot: Slot, orders: &mut OrderStore<OrderRecord>) {
         let order = orders.order(slot);
@@ -315,7 +318,7 @@ impl SessionOrders {
         self.quotes.get(&key).copied()
     }
 
-    /// The session's quote in its lowest instrument.
+    /// The session's quote with the lowest instrument id.
     pub(crate) fn first_quote(&self, session: SessionId) -> Option<Slot> {
         self.quotes_of(session).next().map(|(_, slot)| slot)
     }
@@ -326,7 +329,7 @@ impl SessionOrders {
         from_first.map(|(key, slot)| (*key, *slot)).take_while(move |(key, _)| key.0 == session)
     }
 
-    /// The lowest session above this one that has a quote.
+    /// The lowest session id above `after` that has a quote.
     pub(crate) fn next_quoting_session(&self, after: SessionId) -> Option<SessionId> {
         self.quotes.range((SessionId(after.0 + 1), InstrumentId(0), Side::Buy)..).next().map(|(key, _)| key.0)
     }
@@ -336,7 +339,7 @@ impl SessionOrders {
         self.list(session).map_or(0, |list| list.orders)
     }
 
-    /// How many open orders were entered for the participant. Those without one have number 0.
+    /// The number of open orders entered for the participant. Orders without a participant count under id 0.
     pub(crate) fn count_of_participant(&self, participant: ParticipantId) -> u32 {
         self.participants.get(participant.0 as usize).copied().unwrap_or(0)
     }
@@ -354,7 +357,7 @@ impl SessionOrders {
         })
     }
 
-    /// An earlier ClOrdID of the order is forgotten: from here on, the order is found by its number.
+    /// Indexes an order by order id, because one of its former ClOrdIDs has been evicted.
     pub(crate) fn lose_cl_ord_id(&mut self, slot: Slot, orders: &mut OrderStore<OrderRecord>) {
         let order = orders.order_mut(slot);
         if !order.lost_cl_ord_id {
@@ -363,13 +366,13 @@ impl SessionOrders {
         }
     }
 
-    /// The open order with this number, if it has lost a ClOrdID.
+    /// Finds an open order by order id. Only orders that have lost a ClOrdID to eviction are found.
     pub(crate) fn find_by_number(&self, number: OrderId, orders: &OrderStore<OrderRecord>) -> Option<Slot> {
         let same = |slot| orders.order(Slot::at(slot)).id() == number;
         self.by_number.find(number_hash(number), same).map(Slot::at)
     }
 
-    /// Whether counts and numbers are those of the open orders.
+    /// Whether the participant counts, the order id index and the quote index match the open orders.
     pub(crate) fn is_consistent(&self, orders: &OrderStore<OrderRecord>) -> bool {
         let mut participants: BTreeMap<usize, u32> = BTreeMap::new();
         let mut lost = 0;

@@ -1,5 +1,5 @@
-//! A client's requests for the orders of its whole participant, whichever session or key has entered them, and the participant's own
-//! kill switch.
+//! Participant-wide client requests: listing or cancelling orders across all its sessions and API keys, and
+//! the participant's own kill switch.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::mass_cancel::OrderScope;
@@ -16,7 +16,8 @@ impl Exchange {
         if !self.rules.has_participant_scope() {
             Err(RejectReason::UnsupportedOrder)
         } else if self.sessions.copies.has_any(session) {
-            // An operator has chosen what it sees, which may be less.
+            // A drop copy session may see only what an operator subscribed it to, which can be less than all
+            // the participant's orders.
             Err(RejectReason::DropCopyOnly)
         } else {
             let participant = self.accounts.participant(self.sessions.participant(session));
@@ -24,8 +25,9 @@ impl Exchange {
         }
     }
 
-    /// Calls `act` with the sessions and keys that can have orders of a participant. Only theirs are searched, so that a request does not
-    /// take longer because others have many orders. An order stays with its participant when its session moves to another one.
+    /// Calls `act` with the sessions and API keys that may have orders of this participant. Searching only
+    /// these keeps a request's cost independent of other participants' orders. Reassigned sessions are
+    /// included, because an order stays with the participant for which it was entered.
     pub(crate) fn with_owners<T>(
         &mut self,
         participant: ParticipantId,
@@ -43,15 +45,17 @@ impl Exchange {
         result
     }
 
-    /// Whether [these](Exchange::with_owners) have all its orders. Before rules 4 nothing records that a session has moved, and orders
-    /// without a participant stay so when their session gets one.
+    /// Whether `owners`, from [`Exchange::with_owners`], covers all the participant's orders. It may not:
+    /// session reassignments were not recorded before rules version 4, and orders entered without a
+    /// participant keep id 0 when their session is assigned one.
     pub(crate) fn have_all_orders(&self, owners: &[SessionId], participant: ParticipantId) -> bool {
         let slots = owners.iter().flat_map(|owner| self.session_orders.of(*owner, &self.orders));
         let found = slots.filter(|slot| self.orders.record(*slot).participant == participant).count();
         found == self.session_orders.count_of_participant(participant) as usize
     }
 
-    /// Where a participant's own request searches for its orders.
+    /// The search scope for a participant-wide request. Since rules version 7, it falls back to all orders if
+    /// `owners` would miss any.
     fn scope_of_participant<'a>(
         &self,
         owners: &'a [SessionId],
@@ -64,7 +68,8 @@ impl Exchange {
         }
     }
 
-    /// Cancels all orders of the sender's participant or a named one, or turns its kill switch. The request is checked.
+    /// Cancels all orders of the sender's participant, or one given by order id, and sets or clears the
+    /// participant's own kill switch if requested. The caller has already authorised the request.
     pub(crate) fn cancel_for_participant(
         &mut self,
         command: &MassCancel,
@@ -114,7 +119,8 @@ impl Exchange {
         let report = |exchange: &mut Self, slot: Slot, total| {
             nth += 1;
             let Order { view: order, echo, .. } = exchange.orders.order(slot);
-            // The route and the broker's fields of an order are for the client that has entered it.
+            // Copy only the order's short-sale marker and full ClOrdID. Its routing and broker fields are
+            // meant for the client that entered it.
             let of_order = exchange.echoes.get(echo);
             attached.set(context.attachments.returned());
             if let Some(side) = of_order.value::<ShortSale>() {

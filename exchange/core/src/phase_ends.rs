@@ -1,4 +1,5 @@
-//! Cancels what does not outlast the opening or the close. Most orders of a large book do, so finding the others must cost little.
+//! Cancels the orders that end at the opening or the close. Most orders in a large book survive both, so the
+//! search for the rest must be cheap.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::open_orders::OrderRecord;
@@ -10,12 +11,13 @@ use wire::command::TimeInForce::{
 use wire::event::CancelReason;
 use wire::{ClOrdId, InstrumentId, OrderId};
 
-/// Following a queue takes about so many times as long for each order as reading the store from end to end.
+/// Walking a linked queue costs about this many times as much per order as scanning the order store
+/// sequentially.
 const QUEUE_COST: usize = 8;
 
 pub(crate) type FoundOrder = (InstrumentId, OrderId, Slot);
 
-/// The reasons for which a close cancels, in its order: orders for the auctions, those for the day, market orders.
+/// The cancel reasons of the close's three passes, in order: auction-only orders, day orders, market orders.
 const REASONS: [CancelReason; 3] =
     [CancelReason::AuctionRemainder, CancelReason::Expired, CancelReason::NoLiquidity];
 
@@ -27,7 +29,7 @@ fn reason_at_close(order: &Order) -> Option<CancelReason> {
     }
 }
 
-/// The orders that are `wanted`, sorted by instrument and number.
+/// The orders that match `wanted`, sorted by instrument and order id.
 fn select<'a>(
     orders: impl Iterator<Item = (Slot, &'a OrderRecord)>,
     wanted: impl Fn(&OrderRecord) -> bool,
@@ -43,7 +45,8 @@ fn may_end_at_close(record: &OrderRecord) -> bool {
 }
 
 impl Exchange {
-    /// Runs `close`, which closes all instruments and enters no order, with one search for all of them.
+    /// Runs `close`, which closes all instruments, after finding all candidates for cancellation in a single
+    /// scan. `close` must not enter new orders.
     pub(crate) fn closing_all<R>(&mut self, close: impl FnOnce(&mut Self) -> R) -> R {
         self.scratch.closing = Some(select(self.orders.records(), may_end_at_close));
         let result = close(self);
@@ -79,7 +82,7 @@ impl Exchange {
         }
     }
 
-    /// Cancels what does not stay open overnight.
+    /// Cancels the instrument's orders that do not carry over to the next trading day.
     pub(crate) fn cancel_after_close(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
         let mut left = match &self.scratch.closing {
             Some(all) => {
@@ -90,7 +93,7 @@ impl Exchange {
         };
         for wanted in REASONS {
             left.retain(|&(.., slot)| {
-                // The closing auction may have filled it since the search.
+                // The closing auction may have filled and removed the order since the scan.
                 let found = self
                     .orders
                     .is_occupied(slot)

@@ -1,4 +1,4 @@
-//! Trading phases: which may follow which, and what a change does to the orders.
+//! Trading phases: the allowed transitions, and their effect on open orders.
 
 use crate::calls::phase_after;
 use crate::exchange::{CommandContext, Exchange};
@@ -42,7 +42,8 @@ impl Exchange {
         }
     }
 
-    /// Returns false if there is no such instrument, or it cannot go into the phase.
+    /// Applies a phase command to one instrument. Returns false if the instrument is unknown or delisted, or
+    /// the transition is not allowed.
     fn move_instrument(
         &mut self,
         id: InstrumentId,
@@ -54,7 +55,8 @@ impl Exchange {
         let Some(instrument) = self.instruments.get(id).filter(is_listed) else { return false };
         let (from, is_ending) = (instrument.market.phase, instrument.prices.call.is_some());
         let is_scheduled = context.is_from_calendar() && self.rules.halts_outlast_the_calendar();
-        // A call that would lead to continuous trading becomes the closing auction if that is due first.
+        // If the closing auction is due before a running call (such as a volatility interruption) ends, that
+        // call becomes the closing auction.
         let merges = is_ending && from != Phase::ClosingAuction && phase == Phase::ClosingAuction;
         let keeps_halts = self.rules.can_keep_halts() && context.attachments.value::<KeepHalts>().is_some();
         if (is_scheduled || keeps_halts) && from == Phase::Halted {
@@ -119,7 +121,7 @@ impl Exchange {
         }
     }
 
-    /// Takes them out of the book to wait again, in the order of their numbers.
+    /// Moves at-the-close orders from the book back to their waiting queue, by ascending order id.
     fn leave_closing_auction(&mut self, id: InstrumentId) {
         let market = self.instruments.existing(id).market;
         let levels = market.ladders().flat_map(|ladder| self.orders.levels(ladder));
@@ -138,13 +140,13 @@ impl Exchange {
     }
 }
 
-/// Announces that an administrative command is refused.
+/// Emits the rejection of an administrative command.
 pub(crate) fn refuse_command(kind: CommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
     let body = wire::event::AdministrationRefused { kind: kind as u8, reason, reserved: [0; 6] };
     context.events.announce(&body);
 }
 
-/// The same for a command of rules 6.
+/// Emits the rejection of an administrative `ExtraCommand`, a kind added in rules version 6 or later.
 pub(crate) fn refuse_extra(kind: ExtraCommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
     context.events.announce(&wire::event::AdministrationRefused {
         kind: kind as u8,

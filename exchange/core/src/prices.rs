@@ -1,4 +1,5 @@
-//! An instrument's reference prices and corridors: what sets them, and how a bust restores them. Rules 6.
+//! An instrument's reference prices and volatility corridors: how they are set, and how a bust restores them.
+//! Since rules version 6.
 
 use crate::calls::RunningCall;
 use crate::exchange::{CommandContext, Exchange};
@@ -12,23 +13,24 @@ use wire::extra::SetReference;
 use wire::terms::MAX_PRICE;
 use wire::{AttachmentBuffer, ExtraCommandKind, InstrumentId, Price, Rules, TradeId};
 
-/// The corridor of an instrument without one.
+/// An unbounded corridor, for instruments that have none configured.
 pub(crate) const ANY_PRICE: (Price, Price) = (Price(0), Price(i64::MAX));
 
-/// A price, and the last trade of the exchange when it came about.
+/// A price, with the exchange's latest trade id at the time it was set. The id shows which of two prices is
+/// newer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DatedPrice {
     pub(crate) price: Price,
     pub(crate) trade: TradeId,
 }
 
-/// What few commands need of an instrument.
+/// An instrument's price controls, reference price history and auction timer, which few commands need.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PriceState {
     pub(crate) controls: PriceControls,
     /// The centre of the static corridor; 0 for none yet.
     pub(crate) static_reference: Price,
-    /// The reference price that was set last, or with which the day began.
+    /// The last explicitly set reference price, or the one at the start of the day if that is later.
     pub(crate) set: DatedPrice,
     /// The last trade that can no longer be busted.
     pub(crate) settled: DatedPrice,
@@ -47,7 +49,7 @@ impl PriceState {
 }
 
 impl Instrument {
-    /// Its corridors, and how its auctions end.
+    /// The instrument's volatility corridors and the settings for ending its auctions.
     #[must_use]
     pub fn price_controls(&self) -> PriceControls {
         self.prices.controls
@@ -61,7 +63,7 @@ impl Instrument {
         self.market.has_corridor = controls.interrupts();
     }
 
-    /// Sets both reference prices. `trade` is the exchange's last one.
+    /// Sets the dynamic and the static reference price. `trade` is the exchange's latest trade id.
     pub(crate) fn set_reference(&mut self, price: Price, trade: TradeId, rules: Rules) {
         self.reference = price;
         if rules.busts_restore_prices() {
@@ -70,7 +72,8 @@ impl Instrument {
         }
     }
 
-    /// No trade up to this one can be busted any more.
+    /// Makes the current prices the baseline for later busts, because trades up to `trade` can no longer be
+    /// busted.
     pub(crate) fn settle_prices(&mut self, trade: TradeId, rules: Rules) {
         self.set_reference(self.reference, trade, rules);
         self.prices.settled = DatedPrice { price: self.last, trade };
@@ -84,7 +87,8 @@ impl Instrument {
 }
 
 impl Exchange {
-    /// The lowest and the highest price at which an incoming order of this side may trade. They hold for all that its command triggers.
+    /// The lowest and highest price at which an incoming order on this side may trade. Once fixed, the range
+    /// also applies to everything else that the command triggers.
     #[inline]
     pub(crate) fn corridor(
         &self,
@@ -98,7 +102,8 @@ impl Exchange {
         context.corridor.unwrap_or_else(|| {
             let Some(instrument) = self.instruments.get(market.id) else { return ANY_PRICE };
             let or = |price, other| if price == Price(0) { other } else { price };
-            // An instrument that has no price yet gets it from its first trade.
+            // Without a reference price, centre the corridor on the best opposite price, where the first
+            // trade will occur.
             let reference =
                 or(instrument.reference, self.best_price(market, side.opposite()).unwrap_or_default());
             let PriceControls { static_corridor, dynamic_corridor, .. } = instrument.prices.controls;
@@ -122,7 +127,8 @@ impl Exchange {
         refuse_extra(ExtraCommandKind::SetReference, reason, context);
     }
 
-    /// A trade at `former` was busted or corrected: the prices become what the trades that stand make them.
+    /// Recomputes the last and reference prices from the remaining trades, after a trade at the price
+    /// `former` was busted or corrected.
     pub(crate) fn restore_prices(
         &mut self,
         id: InstrumentId,
@@ -150,7 +156,9 @@ impl Exchange {
         }
     }
 
-    /// Rules 6 begin. Earlier states do not record the prices before the trades that can still be busted.
+    /// Initialises the price history when rules version 6 is activated. Earlier versions did not record the
+    /// prices that preceded the trades that can still be busted, so fall back to the reference price in the
+    /// instrument's bands.
     pub(crate) fn begin_price_states(&mut self) {
         for instrument in self.instruments.iter_mut() {
             instrument.settle_prices(self.trades.last, self.rules);

@@ -1,7 +1,7 @@
-//! Commands that wait for a second operator. Rules 7.
+//! Four-eyes approval: commands that wait for a second operator. Since rules version 7.
 //!
-//! Supervisors verify the signatures, and the events carry the instruction to the web nodes. The engine only decides which of an
-//! approval and a withdrawal came first.
+//! Supervisors verify the signatures, and events carry the proposed instruction to the web nodes. The engine
+//! only decides whether an approval or a withdrawal came first.
 
 use crate::exchange::{CommandContext, Exchange};
 use std::collections::BTreeMap;
@@ -10,9 +10,11 @@ use wire::extra::{Propose, WithdrawProposal};
 use wire::operators::Approval;
 use wire::{Nanos, OperatorName};
 
-/// The proposals of one kind that an operator can have open. So its deposits never keep out a halt.
+/// The maximum number of open proposals per operator and command kind. Counting per kind means that a backlog
+/// of deposits cannot block a halt.
 const MAX_OPEN: usize = 1_000;
-/// Instructions expire by the supervisors' clocks, which may be behind the log's.
+/// How long to keep a proposal after it expires. Supervisors judge expiry by their own clocks, which may lag
+/// the log's timestamps.
 const KEPT_AFTER_EXPIRY: Nanos = Nanos(3_600 * Nanos::SECOND.0);
 
 #[derive(Clone, Copy, Debug)]
@@ -23,7 +25,7 @@ pub(crate) struct Proposal {
     pub(crate) is_withdrawn: bool,
 }
 
-/// Those that were not approved, by the ids of their instructions.
+/// The proposals that have not been approved, including withdrawn ones, by instruction id.
 pub(crate) type Proposals = BTreeMap<u64, Proposal>;
 
 impl Exchange {
@@ -50,7 +52,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// Ends the proposal that the command is the approval of, if there is one. False if that was withdrawn.
+    /// If the command carries an approval, removes the matching proposal. Returns false if the proposal was
+    /// withdrawn first, in which case the command must be rejected.
     pub(crate) fn take_approval(&mut self, context: &CommandContext<'_>) -> bool {
         let Some(Approval { id, .. }) = self.approval(context) else { return true };
         let is_withdrawn = self.proposals.get(&id).is_some_and(|found| found.is_withdrawn);

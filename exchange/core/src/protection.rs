@@ -1,5 +1,6 @@
-//! Market-maker protection: it counts the fills of a participant's quotes, and their quantity in an instrument or group. What reaches a
-//! limit within a window is due to be [pulled](crate::pulled_quotes).
+//! Market-maker protection. It counts the fills of a participant's quotes, and their quantity per instrument
+//! or group. When a count reaches its limit within the time window, the affected quotes are queued to be
+//! [pulled](crate::pulled_quotes).
 
 use crate::exchange::Exchange;
 use crate::orders::QuoteKey;
@@ -12,13 +13,15 @@ use wire::quotes::{
 use wire::{Attachments, InstrumentId, Nanos, ParticipantId, Qty, SessionId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// A participant, or a session that has none. The other one is 0.
+/// Identifies a market maker: `(participant, 0)`, or `(0, session)` for a session without a participant.
 pub(crate) type MarketMaker = (ParticipantId, SessionId);
 
-/// A group of instruments, or an instrument that counts by itself. The other one is 0.
+/// Identifies a quantity counter: `(maker, group, 0)` for a group of instruments, or `(maker, 0, instrument)`
+/// for a single one.
 pub(crate) type GroupKey = (MarketMaker, u16, InstrumentId);
 
-/// The most decimals of a quantity. Groups count in this unit, since their instruments can have different ones.
+/// Quantities are scaled to this many decimals, the maximum, because the instruments in a group may use
+/// different decimals.
 const COMMON_DECIMALS: u8 = 12;
 
 /// The count of one market maker's fills.
@@ -27,11 +30,11 @@ pub(crate) struct ProtectionState {
     pub(crate) limit: Protection,
     pub(crate) window_began: Nanos,
     pub(crate) fills: u32,
-    /// Its quotes were pulled, and it has not reset the protection.
+    /// Whether the protection has tripped and the market maker has not yet reset it.
     pub(crate) is_suspended: bool,
 }
 
-/// The count of its quantities in one group.
+/// A market maker's filled quantities in one protection group during the current window.
 #[derive(Clone, Copy, Debug, Default, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct GroupState {
@@ -45,13 +48,15 @@ pub(crate) struct GroupState {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Protections {
     pub(crate) makers: BTreeMap<MarketMaker, ProtectionState>,
-    /// The number of each protected instrument's group.
+    /// The group id of each protected instrument; 0 if the instrument is counted on its own.
     pub(crate) members: BTreeMap<(MarketMaker, InstrumentId), u16>,
     pub(crate) groups: BTreeMap<GroupKey, GroupState>,
-    /// The sessions whose quotes a halt cancels, and those whose quotes the end of their connection does.
+    /// The sessions that want their quotes pulled at a halt. `on_disconnect` lists those that want it when
+    /// their connection ends.
     pub(crate) at_halt: BTreeSet<SessionId>,
     pub(crate) on_disconnect: BTreeSet<SessionId>,
-    /// The sessions whose fills have reached a limit, while the incoming order is still matched. Empty between commands.
+    /// The sessions whose protection has tripped. Their quotes are pulled once the incoming order finishes
+    /// matching. Empty between commands.
     pub(crate) due: Vec<(SessionId, PullCause)>,
 }
 
@@ -63,13 +68,13 @@ fn in_common_units(qty: Qty, decimals: u8) -> u128 {
     u128::from(qty.0) * 10_u128.pow(COMMON_DECIMALS.saturating_sub(decimals).into())
 }
 
-/// The time of the log can be reset to before the window.
+/// Whether `now` is inside the window. The start is checked too, because the log's clock can be set back.
 fn is_within(began: Nanos, window_ms: u32, now: Nanos) -> bool {
     (began..began.saturating_add(Nanos::from_millis(window_ms.into()))).contains(&now)
 }
 
 impl ProtectionState {
-    /// Returns whether this fill reaches the limit.
+    /// Counts a fill. Returns true if this fill trips the protection.
     fn count(&mut self, now: Nanos) -> bool {
         if self.fills == 0 || !is_within(self.window_began, self.limit.window_ms, now) {
             (self.window_began, self.fills) = (now, 0);
@@ -80,7 +85,7 @@ impl ProtectionState {
 }
 
 impl GroupState {
-    /// Returns the limit that this fill reaches.
+    /// Adds a fill's quantity. If this fill trips the protection, returns which limit it reached.
     fn count(&mut self, side: Side, qty: u128, now: Nanos) -> Option<PullReason> {
         let Self { limit, window_began, mut bought, mut sold, is_suspended } = *self;
         if (bought, sold) == (0, 0) || !is_within(window_began, limit.window_ms, now) {
@@ -113,13 +118,13 @@ impl Protections {
         self.members.get(&(maker, instrument)).map(|group| group_key(maker, *group, instrument))
     }
 
-    /// The groups of a market maker, once for each of their instruments.
+    /// A market maker's protection groups. A group is yielded once per member instrument.
     fn groups_of(&self, maker: MarketMaker) -> impl Iterator<Item = GroupKey> {
         let members = self.members.range((maker, InstrumentId(0))..=(maker, InstrumentId::ALL));
         members.map(move |((_, instrument), group)| group_key(maker, *group, *instrument))
     }
 
-    /// Stating the limits again leaves the count as it is.
+    /// Sets or removes an instrument's quantity limits. Restating the limits does not reset the counters.
     fn set_limits(&mut self, maker: MarketMaker, instrument: InstrumentId, limit: QuantityProtection) {
         let (before, key) = (self.group_of(maker, instrument), group_key(maker, limit.group, instrument));
         let has_limit = (limit.qty, limit.net_qty) != (Qty(0), Qty(0));
@@ -151,19 +156,20 @@ impl Exchange {
         }
     }
 
-    /// Whether the number of fills keeps the session from quoting anywhere.
+    /// Whether the fill count limit has tripped, which blocks the session's quotes in all instruments.
     pub(crate) fn is_suspended(&self, session: SessionId) -> bool {
         self.protections.makers.get(&self.market_maker(session)).is_some_and(|state| state.is_suspended)
     }
 
-    /// Whether any limit keeps it from quoting this instrument.
+    /// Whether a tripped fill count or quantity limit blocks the session's quotes in this instrument.
     pub(crate) fn is_suspended_in(&self, session: SessionId, instrument: InstrumentId) -> bool {
         let group = self.protections.group_of(self.market_maker(session), instrument);
         self.is_suspended(session)
             || group.and_then(|key| self.protections.groups.get(&key)).is_some_and(|state| state.is_suspended)
     }
 
-    /// Stating a limit again leaves the count as it is, so that a client can do so in every mass quote.
+    /// Applies the protection settings of a mass quote. Restating a limit does not reset its counter, so a
+    /// client can include its limits in every mass quote.
     pub(crate) fn set_protection(
         &mut self,
         command: &MassQuote,

@@ -1,4 +1,5 @@
-//! Quotes that the exchange cancels for their market maker: at a limit of its protection, at a halt, or at the end of its connection.
+//! Cancels (pulls) a market maker's quotes automatically: when its protection trips, at a halt, or when its
+//! connection ends.
 
 use crate::exchange::{CommandContext, Exchange};
 use book::Slot;
@@ -8,7 +9,8 @@ use wire::quotes::{PullCause, PullReason, QuoteAnswer, QuoteStatus};
 use wire::{AttachmentBuffer, ClOrdId, InstrumentId, SessionId};
 
 impl Exchange {
-    /// Cancels the quotes of those who have reached their limits. Each session that had quotes, or the last fill, gets a notice.
+    /// Cancels the quotes of market makers whose protection has tripped. Notifies each session that loses
+    /// quotes, and the session whose fill tripped the protection.
     #[cold]
     pub(crate) fn pull_quotes(&mut self, context: &mut CommandContext<'_>) {
         for (filled, cause) in std::mem::take(&mut self.protections.due) {

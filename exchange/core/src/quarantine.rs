@@ -12,8 +12,8 @@ use wire::{Attachments, Command};
 const REASON: RejectReason = RejectReason::Quarantined;
 
 impl Exchange {
-    /// Rejects the command. Only the state of sessions is used and changed. Orders that have expired by its time are cancelled
-    /// with the next command.
+    /// Rejects a quarantined command without executing it. For a client request, only session state is read
+    /// and changed. Timers do not fire either, so orders that are due expire with the next command.
     pub(crate) fn skip_command(
         &mut self,
         input: &Sequenced<'_>,
@@ -25,15 +25,16 @@ impl Exchange {
             AdministrationRefused { kind: input.command.kind() as u8, reason: REASON, reserved: [0; 6] };
         if let Some((session, client_seq)) = sender_of(&input.command) {
             let sender = attached.value().map_or(session, |Agent(agent)| agent);
-            // So the message does not count as missing.
+            // Record the MsgSeqNum, so that the skipped request does not look like a sequence gap.
             self.sessions.accept_message(sender, from, client_seq);
             return self.reject_unread(&input.command, (sender, REASON), attached, events);
         }
         match input.command {
-            // The owner of the session stays. A later logon takes it over.
+            // The session keeps its current owner until a later logon takes it over.
             Command::SessionLogon(asked) => self.sessions.report(events, asked.session, &refused),
             Command::SessionLogout(asked) => self.sessions.report(events, asked.session, &refused),
-            // Gateways and followers depend on these events.
+            // Emit `GatewayOpened` and `EpochStarted` even for a quarantined command, because gateways and
+            // followers depend on them.
             Command::GatewayOpen(_) => {
                 let Owner { gateway, incarnation } = from;
                 events.announce(&GatewayOpened { gateway, reserved: [0; 2], incarnation });

@@ -1,4 +1,6 @@
-//! Mass quotes. Each side of an entry replaces the session's quote there: an order that is checked and matched like any other.
+//! Mass quotes. Each entry replaces the session's bid and offer in one instrument. A quote is a limit order,
+//! so it is checked, funded and matched like any other. The session gets one response for the whole mass
+//! quote instead of an acknowledgement per order.
 
 use crate::echoes::EchoId;
 use crate::exchange::{CommandContext, Exchange};
@@ -26,7 +28,7 @@ struct Outcome {
 }
 
 impl Exchange {
-    /// Executes a mass quote and answers it. With `refusal` it is only answered.
+    /// Executes a mass quote and sends its response. If `refusal` is set, rejects the mass quote instead.
     pub(crate) fn mass_quote(
         &mut self,
         command: &MassQuote,
@@ -48,7 +50,8 @@ impl Exchange {
         self.scratch.attached = attached;
     }
 
-    /// Sends the event that has a [`QuoteAnswer`] among its attachments.
+    /// Sends a quote response, which is encoded as a `MassCancelled` event. `attached` must include a
+    /// [`QuoteAnswer`].
     pub(crate) fn report_quotes(
         &mut self,
         context: &mut CommandContext<'_>,
@@ -115,7 +118,8 @@ impl Exchange {
         if quotes { QuoteStatus::Accepted } else { QuoteStatus::Cancelled }
     }
 
-    /// Returns the [`RejectedEntry::reasons`].
+    /// Executes one quote entry. Returns the [`RejectedEntry::reasons`] for its bid and offer, where 0 means
+    /// not rejected.
     fn execute_entry(
         &mut self,
         command: &MassQuote,
@@ -125,7 +129,8 @@ impl Exchange {
     ) -> [u8; 2] {
         let is_known = self.instruments.get(entry.name.instrument).is_some();
         let problem = if is_known { entry.problem() } else { Some(RejectReason::UnknownInstrument) };
-        // Both old quotes go first: a new one could trade with them, or need their money. They go even if the new ones are rejected.
+        // Cancel the old quotes on both sides first, because a new quote could trade against them or need
+        // their funds. They stay cancelled even if the new ones are rejected.
         let stays = SIDES.map(|side| {
             let Some(slot) = self.session_orders.quote((command.session, entry.name.instrument, side)) else {
                 return false;
@@ -140,7 +145,7 @@ impl Exchange {
             match problem {
                 Some(reason) => reason as u8,
                 None if stays[at] || { entry.side(SIDES[at]).qty } == Qty(0) => 0,
-                // The trades of an earlier entry may have reached the limit.
+                // Fills from earlier in this mass quote may have tripped the market-maker protection.
                 None if self.is_suspended_in(command.session, entry.name.instrument) => {
                     let is_named = self.rules.protects_quantities();
                     if is_named { RejectedEntry::PROTECTED } else { RejectReason::ParticipantStopped as u8 }
@@ -152,7 +157,8 @@ impl Exchange {
         })
     }
 
-    /// Lets a quote keep its place, if the entry leaves it as it is or only takes from its quantity.
+    /// Updates a quote in place, keeping its time priority, if the entry leaves it unchanged or only reduces
+    /// its quantity. Returns whether the quote was kept.
     fn keep_quote(
         &mut self,
         slot: Slot,
@@ -194,7 +200,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Result<(), RejectReason> {
         let MassQuote { session, account, self_trade, post_only, .. } = *command;
-        // Each quote uses a ClOrdID, as a command does.
+        // Each quote consumes a ClOrdID slot, so run eviction per quote and not only per command.
         self.forget_cl_ord_ids();
         let accepted = context.events.outbound();
         let cl_ord_id = ClOrdId::of_quote(accepted);
@@ -220,7 +226,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// The corridor that the instrument had at its first quote of this command. `None` while it has no price to go by.
+    /// The instrument's price corridor, fixed at its first quote in this mass quote. Returns `None` if it has
+    /// no corridor or no reference price yet.
     fn first_corridor(
         &mut self,
         market: &MatchingTerms,
@@ -239,8 +246,8 @@ impl Exchange {
         Some(corridor)
     }
 
-    /// The open quote that its reports show under this id. Several can have the same one: then that on this side comes first, and that
-    /// of the lowest instrument.
+    /// Finds an open quote by the entry id shown in its reports. If several share that id, prefers the given
+    /// side, then the lowest instrument id.
     #[cold]
     pub(crate) fn find_quote(&self, (session, instrument, side): QuoteKey, id: ClOrdId) -> Option<Slot> {
         let has_id = |slot| self.echoes.get(self.orders.record(slot).echo).value() == Some(QuoteId(id));
@@ -251,20 +258,21 @@ impl Exchange {
             .map(|(_, slot)| slot)
     }
 
-    /// Adds a value to the next events of an order.
+    /// Adds an attachment that all later events about the order will carry.
     pub(crate) fn attach_to_order(&mut self, slot: Slot, value: &impl Attachment) {
         let all = self.echoes.with_value(self.orders.record(slot).echo, value);
         self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, all));
     }
 
-    /// Keeps what the events of an entry's quote repeat.
+    /// Stores the attachments that a quote's events will echo: those of the mass quote, plus the entry's id.
     fn keep_attachments(&mut self, entry: &QuoteEntry, context: &CommandContext<'_>) -> EchoId {
         self.scratch.attached.set(context.attachments.returned());
         self.scratch.attached.add(&QuoteId(entry.name.id));
         self.echoes.keep(self.scratch.attached.get())
     }
 
-    /// The attachments of a quote, for one event that its session gets no report of.
+    /// A copy of a quote's attachments, marked `Requoted` so that the event is not reported to the quoting
+    /// client. The caller must release it.
     fn unreported(&mut self, echo: EchoId) -> EchoId {
         self.echoes.with_value(echo, &Requoted(1))
     }

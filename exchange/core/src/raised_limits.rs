@@ -1,5 +1,6 @@
-//! Limits that operators raise while the exchange runs, under rules 4. No store is copied or rehashed inside one command: lists have address
-//! space for the highest limit, tables get further chunks, and the entries of an index move a few with each command.
+//! Raising capacity limits at runtime, since rules version 4. No single command copies or rehashes a store:
+//! lists reserve address space for the highest possible limit, tables add chunks, and hash indexes migrate a
+//! few entries per command.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::forgetting;
@@ -14,15 +15,15 @@ use wire::{CommandKind, SessionId};
 pub struct LimitUsage {
     /// The limit.
     pub limit: EngineLimit,
-    /// How much is used. Where the limit is for numbers: one more than the highest number in use.
+    /// The current usage. For a limit on ids, this is one more than the highest id in use.
     pub used: u32,
-    /// Its value.
+    /// The limit's current value.
     pub value: u32,
 }
 
 impl Exchange {
-    /// Raises a limit. The founding commands of a new exchange set it, also to a lower value than this engine was started with: so the
-    /// limits come from the log, and not from the configuration of each engine.
+    /// Raises a limit. While the exchange is still unused, the command may also lower it. The first commands
+    /// of a new exchange use this to override each engine's configured limits with those in the log.
     pub(crate) fn raise_limit(&mut self, command: &RaiseLimit, context: &mut CommandContext<'_>) {
         let RaiseLimit { limit, value, act, .. } = *command;
         let mut limits = self.limits;
@@ -38,7 +39,8 @@ impl Exchange {
         context.events.announce(&LimitRaised { limit, reserved: [0; 3], value, act });
     }
 
-    /// Raises a limit of numbers, if this one is above half of it: operators are warned of a limit that is nearly full.
+    /// Raises a limit, up to `most`, if `number` would use more than half of it. The headroom avoids the
+    /// warning that operators get for a nearly full limit.
     pub(crate) fn make_room_for(
         &mut self,
         (limit, number): (EngineLimit, u32),
@@ -60,7 +62,8 @@ impl Exchange {
             && self.sessions.are_unused()
     }
 
-    /// Nothing was used yet, so there is no more to keep than how the log has begun.
+    /// Recreates an unused exchange with lower limits, carrying over the epoch, rules version, hash seeds and
+    /// other early state.
     fn begin_again_with(&mut self, limits: Limits) {
         let Ok(mut exchange) = Self::new(limits) else { return };
         (exchange.epoch, exchange.rules, exchange.day_began) = (self.epoch, self.rules, self.day_began);
@@ -86,7 +89,7 @@ impl Exchange {
         self.has_moving_entries = true;
     }
 
-    /// Moves a few entries of each index that has grown.
+    /// Migrates a few entries of each hash index that has been resized.
     #[cold]
     pub(crate) fn move_index_entries(&mut self) {
         let cl_ord_ids = self.cl_ord_ids.move_index_entries();
@@ -116,7 +119,8 @@ impl Exchange {
         })
     }
 
-    /// The name, the used rows and all rows of each table that has no limit of its own. The first two grow with `names`.
+    /// The name, usage and capacity of each table that has no limit of its own. The first two capacities grow
+    /// with the `names` limit.
     #[must_use]
     pub fn table_usage(&self) -> [(&'static str, u32, u32); 3] {
         let all_keys = SessionId::LAST_KEY.0 - SessionId::FIRST_KEY.0 + 1;
@@ -127,7 +131,9 @@ impl Exchange {
         ]
     }
 
-    /// How many of the `names` are needed: by open orders, which get half of them under rules 3, by holds, or by the accounts of the ledger.
+    /// How much of the `names` limit is in use. With eviction (since rules version 3), this is the largest
+    /// requirement among open orders, holds and ledger accounts. Open orders count double, because they may
+    /// fill only half the table.
     fn used_names(&self) -> usize {
         if !self.rules.forgets_old_ids() {
             return self.cl_ord_ids.len();

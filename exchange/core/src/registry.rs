@@ -3,18 +3,19 @@
 use memory::prefetch;
 use std::ops::{Index, IndexMut};
 
-/// Entries of a chunk.
+/// The number of entries per chunk.
 const CHUNK_LEN: usize = 1 << 10;
 
-/// A fixed number of entries, which all begin with the same value. Those that there were room for at first lie together. The others are
-/// in chunks, and a chunk is made when one of its entries changes: so raising the number writes none of them.
+/// A table whose entries all start with the same value. Entries within the initial capacity are contiguous.
+/// Later ones live in chunks that are allocated on first write, so raising the capacity neither copies nor
+/// initialises entries.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Registry<T> {
     first: Vec<T>,
     further: Vec<Option<Box<[T]>>>,
     len: usize,
     initial: T,
-    /// Numbers below this were marked as used.
+    /// One more than the highest index passed to `mark_used`.
     used: usize,
 }
 
@@ -30,7 +31,7 @@ impl<T: Clone> Registry<T> {
         self.further.resize((self.len - self.first.len()).div_ceil(CHUNK_LEN), None);
     }
 
-    /// This number is in use from now on.
+    /// Records that this index is in use, raising the high-water mark `used`.
     pub(crate) fn mark_used(&mut self, at: u32) {
         self.used = self.used.max(at as usize + 1);
     }
@@ -40,7 +41,7 @@ impl<T: Clone> Registry<T> {
         self.used
     }
 
-    /// `None` if there are not so many entries.
+    /// Returns `None` if `at` is out of range.
     #[inline]
     pub(crate) fn get(&self, at: usize) -> Option<&T> {
         match self.first.get(at) {
@@ -49,7 +50,7 @@ impl<T: Clone> Registry<T> {
         }
     }
 
-    /// An entry that there was room for at first.
+    /// A cheaper `get` that finds only entries within the initial capacity.
     #[inline(always)]
     pub(crate) fn near(&self, at: u32) -> Option<&T> {
         self.first.get(at as usize)
@@ -66,7 +67,7 @@ impl<T: Clone> Registry<T> {
         self.further[at / CHUNK_LEN].as_ref().map_or(&self.initial, |chunk| &chunk[at % CHUNK_LEN])
     }
 
-    /// `None` if there are not so many entries.
+    /// Returns `None` if `at` is out of range. Allocates the entry's chunk if needed.
     #[inline(always)]
     pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {
         if at < self.first.len() {
@@ -89,7 +90,8 @@ impl<T: Clone> Registry<T> {
         self.first.iter().chain((self.first.len()..self.len).map(|at| self.get_further(at)))
     }
 
-    /// The entries that may have changed, with their numbers.
+    /// Iterates over the allocated entries with their indexes. Unallocated chunks are skipped, since they
+    /// still have the initial value.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (usize, &mut T)> {
         let begin = self.first.len();
         let chunks = self.further.iter_mut().enumerate();
@@ -98,7 +100,7 @@ impl<T: Clone> Registry<T> {
         self.first.iter_mut().enumerate().chain(further)
     }
 
-    /// Starts to load an entry. `at` may be any number.
+    /// Prefetches an entry. `at` may be out of bounds.
     #[inline]
     pub(crate) fn prefetch(&self, at: usize) {
         prefetch(&self.first, at);

@@ -1,4 +1,5 @@
-//! Rejects a client's request of any kind, without a look at its terms.
+//! Rejects any kind of client request without validating or executing it. Used for quarantined commands and
+//! unauthorised agents.
 
 use crate::exchange::Exchange;
 use crate::sink::EventSink;
@@ -12,7 +13,7 @@ use wire::event::{
 };
 use wire::{Attachments, Command, Notional, OrderId, Qty, Seq, SessionId};
 
-/// The session and the message number of a client's request; `None` for other commands.
+/// The session and MsgSeqNum of a client's request; `None` for other commands.
 pub(crate) fn sender_of(command: &Command<'_>) -> Option<(SessionId, u32)> {
     match *command {
         Command::NewOrder(&NewOrder { session, client_seq, .. })
@@ -32,7 +33,8 @@ pub(crate) fn sender_of(command: &Command<'_>) -> Option<(SessionId, u32)> {
 }
 
 impl Exchange {
-    /// Sends the rejection to a session. Nothing happens for a command without a [`sender_of`].
+    /// Sends the rejection event that matches the command's kind to the session `to`. Does nothing if the
+    /// command is not a client request (see [`sender_of`]).
     pub(crate) fn reject_unread(
         &mut self,
         command: &Command<'_>,

@@ -1,4 +1,5 @@
-//! The replica of a [`StateMachine`]: an [`app::Replica`] under its released name.
+//! The replica of a [`StateMachine`]: a thin wrapper around [`app::Replica`] that preserves this crate's
+//! released API.
 
 use crate::exchange::Exchange;
 use crate::executor::ByKind;
@@ -13,12 +14,12 @@ use wire::{Command, Digest, Frame, Outbound, Position};
 #[deprecated(note = "renamed to `ReplicaCheckpoint`")]
 pub type Behind = ReplicaCheckpoint;
 
-/// A frame with its command, so that it is decoded once to be announced and executed.
+/// A frame with its decoded command, so that prefetching and execution share one decode.
 #[derive(Clone, Copy, Debug)]
 pub struct DecodedFrame<'a>(Decoded<'a, Option<Command<'a>>>);
 
 impl<'a> DecodedFrame<'a> {
-    /// Decodes a frame. If that fails, its execution says why.
+    /// Decodes a frame. A decoding error is reported later, when the frame is applied.
     #[inline]
     #[must_use]
     pub fn new(frame: Frame<'a>) -> Self {
@@ -32,7 +33,8 @@ impl<'a> DecodedFrame<'a> {
     }
 }
 
-/// A state machine that follows the log: it checks the continuity of the history, and keeps the running digest with its marks.
+/// Applies the log to a state machine. It checks that each frame continues the log, and maintains the running
+/// digest and the periodic samples of it (marks) that engines compare.
 #[derive(Clone, Debug)]
 pub struct Replica<S>(app::Replica<ByKind<S>>);
 
@@ -162,7 +164,7 @@ impl Replica<Exchange> {
         self.0.machine_mut().0.prefault();
     }
 
-    /// Executes every command on the general path, so that a test can compare the short one with it.
+    /// Disables the fast path, so that tests can compare it with the general path.
     #[doc(hidden)]
     pub fn use_general_path_only(&mut self) {
         self.0.machine_mut().0.is_general_only = true;

@@ -1,4 +1,12 @@
-//! The table of sessions: which gateway instance owns each, and how far the messages in both directions are numbered.
+//! The session table: which gateway instance owns each session, and its sequence numbers in both directions.
+//!
+//! This state is replicated so that any gateway can take over a session after a failover, continue its FIX
+//! sequence numbers and deliver the reports that the client missed. The last logon wins, and requests from a
+//! previous owner are rejected.
+//!
+//! Each event for a session gets that session's next *report number*. The owning gateway commits delivery
+//! watermarks (`SessionMark`) that say which reports it has sent and which MsgSeqNums it has used. See
+//! docs/internals/matching.md, section 13.
 
 use crate::drop_copies::{DropCopies, DropCopySource};
 use crate::keys::Keys;
@@ -20,22 +28,24 @@ use wire::{
 pub struct Owner {
     /// The gateway.
     pub gateway: NodeId,
-    /// Its incarnation. After a restart, the gateway does not own the session any more: the client must log on again.
+    /// The gateway's incarnation. A restarted gateway no longer owns the session, so the client must log on
+    /// again.
     pub incarnation: Incarnation,
 }
 
-/// What gateways have reported about the messages that they sent to a client.
+/// How far delivery to a client has progressed, according to the gateways' delivery watermarks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct DeliveryState {
     /// The last event of the session that was certainly sent to the client, or that needs no message.
     pub report: ReportSeq,
-    /// The last MsgSeqNum (FIX 34) that was certainly used for events up to `report`; 0 if none was since the last reset.
+    /// The last MsgSeqNum (FIX 34) that was certainly used for events up to `report`; 0 if none was since the
+    /// last reset.
     pub marked: u64,
     /// The highest MsgSeqNum that may have been used; 0 if none.
     pub numbered: u64,
     /// The events after `report`, up to this one, may have been sent too.
     pub doubtful: ReportSeq,
-    /// The client's messages below this MsgSeqNum went to a gateway that has not reported their outcome.
+    /// Client messages below this MsgSeqNum went to a gateway that never reported their outcome.
     pub orphaned_below: u32,
 }
 
@@ -46,36 +56,44 @@ pub type Told = DeliveryState;
 /// The state of a session.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Session {
-    /// The gateway instance that may send its commands; `None` while it is logged out.
+    /// The gateway instance that may send this session's commands; `None` while the session is logged out.
     pub owner: Option<Owner>,
     /// The MsgSeqNum (FIX 34) expected next from the client; 0 if it never logged on.
     pub next_client_seq: u32,
-    /// The report number of the last event for this session; 0 before the first. It begins again only near its limit: a logon that
-    /// resets the FIX numbers has its own report number, from which a gateway counts on.
+    /// The report number of the session's last event; 0 before the first. It restarts only when it nears its
+    /// limit. Resetting the FIX sequence numbers does not require a restart, because the gateway counts on
+    /// from that logon's report number.
     pub last_report: ReportSeq,
     /// The participant; 0 for none.
     pub participant: ParticipantId,
-    /// What its client has received. Kept from the first logon that asks for it: older logs do not contain it.
+    /// How far delivery to the client has progressed. Tracked from the first logon that requests the
+    /// session's sequence numbers, because older logs lack this information.
     pub told: Option<DeliveryState>,
-    /// When both sides' message numbers were last reset to 1 under rules 2; else 0.
+    /// When both sequence numbers were last reset to 1. Recorded since rules version 2; otherwise 0.
     pub numbers_began: Nanos,
     /// Its CompID (FIX 49); empty if the log does not contain it.
     pub comp_id: CompId,
 }
 
-/// In [`DeliveryState::orphaned_below`]: all messages before the next logon that has a number.
+/// A sentinel for [`DeliveryState::orphaned_below`]: all messages are orphaned up to the next logon that
+/// carries a FIX MsgSeqNum.
 const UNTIL_NEXT_LOGON: u32 = u32::MAX;
 
-/// A logon of the binary protocol has none, and leaves the numbers of FIX as they are.
+/// Whether to treat `client_seq` as a FIX MsgSeqNum. Binary logons send 0 and, since rules version 7, leave
+/// the FIX sequence numbers untouched.
 pub(crate) fn has_fix_number(logon: &SessionLogon, rules: Rules) -> bool {
     logon.client_seq != 0 || !rules.keeps_fix_numbers()
 }
 
 impl Session {
-    /// A gateway begins to send events to the client. `taken_over`: another instance owned the session until now, and has not
-    /// reported its last number, so as many numbers are skipped as it can have used. The client's messages between `expected` and
-    /// its Logon did not arrive here. They may have been Logons that gateways refused by themselves, each with a Logout that took
-    /// a number.
+    /// Updates the delivery state at a logon, so that the gateway never reuses an outbound MsgSeqNum.
+    ///
+    /// `taken_over` means that another gateway instance still owned the session and has not reported its last
+    /// MsgSeqNum. In that case, skip as many numbers as it could have used.
+    ///
+    /// Also skip one number for each client message between `expected` and this Logon. Those messages never
+    /// reached the engine, and each may have been a Logon that a gateway rejected locally with a Logout,
+    /// which consumed a number.
     fn begin_delivery(
         &mut self,
         (logon, rules): (&SessionLogon, Rules),
@@ -84,14 +102,16 @@ impl Session {
     ) -> DeliveryState {
         let (last, SessionLogon { reset, client_seq, .. }) = (self.last_report, *logon);
         let sent_below = if has_fix_number(logon, rules) { client_seq } else { UNTIL_NEXT_LOGON };
-        // What was sent before this was recorded is not known. It is not sent again.
+        // If delivery was not tracked before, we cannot know what the client received. Treat all earlier
+        // reports as delivered instead of resending them.
         let unknown =
             DeliveryState { report: last, marked: 0, numbered: 0, doubtful: last, orphaned_below: 0 };
         let mut delivery = self.told.unwrap_or(unknown);
         if delivery.orphaned_below == UNTIL_NEXT_LOGON && rules.keeps_fix_numbers() {
             delivery.orphaned_below = sent_below;
         }
-        // Without a mark since then, the last owner has not reported the outcome of the client's messages.
+        // After a takeover, or if no watermark has been committed since numbers were last skipped, the
+        // previous owner has not reported the outcome of the client's earlier messages.
         if taken_over || delivery.numbered > delivery.marked {
             delivery.orphaned_below = delivery.orphaned_below.max(sent_below);
         }
@@ -107,8 +127,8 @@ impl Session {
         delivery
     }
 
-    /// Both sides' numbers begin at 1 with the next logon. Until then the session has no owner, so that a late command of the
-    /// last owner does not bring the old numbers back.
+    /// Resets both sequence numbers to 1 for the next logon. Also clears the owner, so that a late command
+    /// from the previous owner cannot restore the old numbers.
     fn begin_numbers(&mut self, now: Nanos) {
         let (last, was_owned) = (self.last_report, self.owner.take().is_some());
         if let Some(delivery) = &mut self.told {
@@ -121,14 +141,14 @@ impl Session {
     }
 }
 
-/// The command that took a session from a participant.
+/// The sequence number and timestamp of the command that reassigned a session away from a participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct MovedSession {
     pub(crate) by: Seq,
     pub(crate) at: Nanos,
 }
 
-/// Events for gateways only, of which the client receives nothing.
+/// Whether events of this kind are consumed by the gateway and never forwarded to the client.
 const fn is_for_gateways(kind: EventKind) -> bool {
     matches!(
         kind,
@@ -139,19 +159,21 @@ const fn is_for_gateways(kind: EventKind) -> bool {
     )
 }
 
-/// All sessions, indexed by number. Number 0 is no session. A number that is out of range is never logged on, and events that
-/// answer it have report number 0. So have those of an API key that go to no agent.
+/// All sessions, indexed by session id. Id 0 means no session. An out-of-range id can never log on, and
+/// responses to it have report number 0. So do the events of an API key that are not addressed to an agent
+/// session.
 #[derive(Clone, Debug)]
 pub(crate) struct Sessions {
     sessions: Registry<Session>,
-    /// Sessions that were taken from a participant under rules 4: when that happened last.
+    /// For each session that was reassigned away from a participant, the latest reassignment. Tracked since
+    /// rules version 4.
     pub(crate) moved: BTreeMap<SessionId, MovedSession>,
     /// Which sessions receive copies of others' reports.
     pub(crate) copies: DropCopies,
     pub(crate) keys: Keys,
-    /// How the sessions log on that operators have created.
+    /// The logon settings of sessions that operators created at runtime.
     pub(crate) logins: BTreeMap<SessionId, SessionLogin>,
-    /// During a request that an agent has sent: whose request it is, and the agent.
+    /// `(owner, agent)` while executing a request that the session `agent` sent on behalf of `owner`.
     acting: Option<(SessionId, SessionId)>,
 }
 
@@ -168,40 +190,41 @@ impl Sessions {
         }
     }
 
-    /// Raises the limit of the numbers.
+    /// Raises the upper limit on session ids.
     pub(crate) fn raise(&mut self, limit: u32) {
         self.sessions.raise(limit);
     }
 
-    /// One more than the highest number in use.
+    /// One more than the highest session id in use.
     pub(crate) fn used(&self) -> usize {
         self.sessions.used()
     }
 
-    /// `None` if the number is out of range.
+    /// Returns `None` if the session id is 0 or out of range.
     pub(crate) fn get(&self, session: SessionId) -> Option<&Session> {
         if session.0 == 0 { None } else { self.sessions.get(session.0 as usize) }
     }
 
-    /// Whether a session or an API key has this number.
+    /// Whether this id belongs to a session or an API key.
     pub(crate) fn can_own(&self, owner: SessionId) -> bool {
         self.get(owner).is_some() || self.keys.get(owner).is_some()
     }
 
-    /// From here on the requests of the first session are accepted, and the second one gets its reports. The caller has checked that
-    /// it may.
+    /// Sets or clears the `(owner, agent)` pair. While it is set, the owner's requests are accepted and its
+    /// reports go to the agent. The caller must have authorised the agent.
     #[inline]
     pub(crate) fn act_for(&mut self, acting: Option<(SessionId, SessionId)>) {
         self.acting = acting;
     }
 
-    /// The session that sends the present request for this one, if another one does.
+    /// The agent that sent the current request on behalf of `session`, if any.
     #[inline]
     pub(crate) fn agent_of(&self, session: SessionId) -> Option<SessionId> {
         self.acting.filter(|(owner, _)| *owner == session).map(|(_, agent)| agent)
     }
 
-    /// Lets the report numbers begin at 1, unless a gateway has yet to fetch reports by their numbers.
+    /// Restarts the session's report numbers at 1. Does nothing while reports are undelivered, because a
+    /// gateway would fetch those by report number.
     pub(crate) fn renumber(&mut self, session: SessionId) {
         if let Some(entry) = self.get_mut(session)
             && entry.told.is_some_and(|delivery| delivery.report == entry.last_report)
@@ -216,19 +239,19 @@ impl Sessions {
         self.sessions.prefetch(session.0 as usize);
     }
 
-    /// By number, from 0.
+    /// Iterates over the sessions in id order, starting at 0.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Session> + Clone {
         self.sessions.iter()
     }
 
-    /// Takes a session from a snapshot; `None` if the number is out of range.
+    /// Restores a session from a snapshot. Returns `None` if the id is out of range.
     pub(crate) fn restore(&mut self, session: SessionId, known: Session) -> Option<()> {
         *self.get_mut(session)? = known;
         self.sessions.mark_used(session.0);
         Some(())
     }
 
-    /// Takes the delivery state from a snapshot; `None` if it is inconsistent.
+    /// Restores a session's delivery state from a snapshot. Returns `None` if that state is inconsistent.
     pub(crate) fn restore_delivery(&mut self, session: SessionId, delivery: DeliveryState) -> Option<()> {
         let entry = self.get_mut(session)?;
         let valid = delivery.report <= delivery.doubtful && delivery.doubtful <= entry.last_report;
@@ -239,8 +262,8 @@ impl Sessions {
         if session.0 == 0 { None } else { self.sessions.get_mut(session.0 as usize) }
     }
 
-    /// Makes this gateway instance the owner of the session: the last logon wins. Reports the numbers of both sides if the logon
-    /// asks for them. False if the session number is out of range.
+    /// Makes this gateway instance the session's owner; the last logon wins. Reports both sequence numbers if
+    /// the logon requests them. Returns false if the session id is out of range.
     pub(crate) fn log_on(
         &mut self,
         command: &SessionLogon,
@@ -259,7 +282,8 @@ impl Sessions {
             && entry.next_client_seq <= 1
             && numbers == SequenceNumberRequest::Asked
         {
-            // It was never logged on, or that is recorded: nothing has reached its client.
+            // Either the delivery state already exists, or the session has never logged on. In the latter
+            // case the client has received nothing, so start delivery at the first report.
             entry.told.get_or_insert_default();
         }
         let before = entry.owner.replace(owner);
@@ -277,11 +301,12 @@ impl Sessions {
             ResetSeqNums::Yes => 1,
             ResetSeqNums::No => entry.next_client_seq.max(1),
         };
-        // The gateway will request the messages in between again.
+        // Do not advance past a sequence gap: the gateway will ask the client to resend the missing messages.
         entry.next_client_seq = if client_seq == expected { next } else { expected };
         let taken_over = before.is_some_and(|before| before != owner);
         let mut delivery = entry.begin_delivery((command, rules), taken_over, expected);
-        // The client has not reset its numbers with ours: a message that it resends from before must not count as new.
+        // We reset the sequence numbers but the client did not. Mark its earlier messages as orphaned, so
+        // that they are not executed as new if it resends them.
         if now.is_some() && entry.numbers_began != Nanos(0) && expected == 1 && client_seq > 1 {
             delivery.orphaned_below = delivery.orphaned_below.max(client_seq);
             entry.told = Some(delivery);
@@ -298,8 +323,9 @@ impl Sessions {
         true
     }
 
-    /// Notes which messages the owner has sent. A late mark of an earlier owner is ignored. So is one with lower numbers than are
-    /// known: the owner has not received yet what others did with the session in the meantime.
+    /// Records the owner's delivery watermark. A late watermark from a previous owner is ignored. So is one
+    /// below the highest known MsgSeqNum, because its sender has not yet learned that other gateways held the
+    /// session in between.
     pub(crate) fn mark(&mut self, command: &SessionMark, owner: Owner) {
         if let Some(entry) = self.get_mut(command.session)
             && entry.owner == Some(owner)
@@ -319,7 +345,8 @@ impl Sessions {
         }
     }
 
-    /// Ends the session if this gateway instance owns it. A late logout of an earlier owner is ignored: then it returns false.
+    /// Logs the session out if this gateway instance owns it. A late logout from a previous owner is ignored
+    /// and returns false.
     pub(crate) fn log_out(&mut self, session: SessionId, owner: Owner, next_client_seq: u32) -> bool {
         match self.get_mut(session) {
             Some(entry) if entry.owner == Some(owner) => {
@@ -331,20 +358,20 @@ impl Sessions {
         }
     }
 
-    /// Whether a logon with this number may reset the numbers, in a session day that began `since`: only once a day, and only if
-    /// the client has reset its own.
+    /// Whether a logon with MsgSeqNum `client_seq` may reset the sequence numbers in the session day that
+    /// began at `since`. This is allowed once per day, and only if the client has reset its own numbers.
     pub(crate) fn may_begin_numbers(&self, session: SessionId, client_seq: u32, since: Nanos) -> bool {
         let known = self.get(session);
         known.is_some_and(|known| client_seq < known.next_client_seq && known.numbers_began < since)
     }
 
-    /// `None` if the session number is out of range.
+    /// Resets both sequence numbers to 1. Returns `None` if the session id is out of range.
     pub(crate) fn begin_numbers(&mut self, session: SessionId, now: Nanos) -> Option<()> {
         self.get_mut(session)?.begin_numbers(now);
         Some(())
     }
 
-    /// See [`crate::Exchange::reset_time`].
+    /// Clamps stored timestamps to `now` after the clock was set back; see [`crate::Exchange::reset_time`].
     pub(crate) fn reset_time(&mut self, now: Nanos) {
         self.sessions
             .iter_mut()
@@ -352,7 +379,7 @@ impl Sessions {
         self.moved.values_mut().for_each(|moved| moved.at = moved.at.min(now));
     }
 
-    /// Sets or clears the CompID; refused if another session has it.
+    /// Sets or clears the CompID. Fails if another session already has it.
     pub(crate) fn name(&mut self, session: SessionId, comp_id: CompId) -> Result<(), RejectReason> {
         let taken = !comp_id.is_empty()
             && (0..)
@@ -367,7 +394,8 @@ impl Sessions {
         Ok(())
     }
 
-    /// Gives an existing session to a participant. `now` is the command under rules 4.
+    /// Assigns an existing session to a participant. `now` identifies the assigning command (since rules
+    /// version 4), and is recorded if the session belonged to a different participant.
     pub(crate) fn assign(
         &mut self,
         session: SessionId,
@@ -387,7 +415,7 @@ impl Sessions {
         self.copies.is_empty() && self.iter().all(|session| *session == Session::default())
     }
 
-    /// 0 for none.
+    /// The participant of a session or API key; 0 if it has none.
     #[inline(always)]
     pub(crate) fn participant(&self, session: SessionId) -> ParticipantId {
         match self.get(session) {
@@ -396,8 +424,9 @@ impl Sessions {
         }
     }
 
-    /// Whether this gateway instance owns the session; its message number is noted then. Otherwise the request is rejected, and
-    /// must not be accepted later.
+    /// If the gateway instance `from` owns the session, records the request's MsgSeqNum and returns true.
+    /// Otherwise the caller rejects the request, and its MsgSeqNum is marked as orphaned so that a resend is
+    /// not accepted later.
     #[inline(always)]
     pub(crate) fn accept_message(&mut self, session: SessionId, from: Owner, client_seq: u32) -> bool {
         if self.agent_of(session).is_some() {
@@ -422,7 +451,8 @@ impl Sessions {
         self.report_with(events, session, body, Attachments::NONE);
     }
 
-    /// The same with attachments.
+    /// Sends an event with attachments to a session under its next report number, followed by any drop
+    /// copies.
     pub(crate) fn report_with<B: EventBody>(
         &mut self,
         events: &mut EventSink,
@@ -435,7 +465,8 @@ impl Sessions {
             Some(entry) => {
                 let before = entry.last_report;
                 entry.last_report = before.next();
-                // If only such events have come since the last delivery, the client has missed nothing.
+                // The client never sees gateway-only events. If it was up to date, advance the delivery
+                // watermark past this one.
                 if let Some(delivery) = &mut entry.told
                     && is_for_gateways(B::KIND)
                     && delivery.report == before
@@ -455,7 +486,8 @@ impl Sessions {
         self.copy_last(events, session);
     }
 
-    /// Reports a transfer in a compact event: in the last event, if that is one of this session and the same request.
+    /// Reports a transfer in compact form. Appends it to the last event if that is a compact event for the
+    /// same session and request, and otherwise starts a new one.
     #[inline]
     pub(crate) fn report_compactly(
         &mut self,
@@ -481,15 +513,16 @@ impl Sessions {
         agent.into_iter().for_each(|agent| sink::mark_last_for(events, agent));
     }
 
-    // For the short path; see [`crate::plain`].
+    // Helpers for the fast path; see [`crate::plain`].
 
-    /// A session that this gateway instance owns. Number 0 has no owner.
+    /// Returns the session if the gateway instance `by` owns it. Id 0 needs no special case, because it never
+    /// has an owner.
     #[inline(always)]
     pub(crate) fn owned(&self, session: SessionId, by: Owner) -> Option<&Session> {
         self.sessions.near(session.0).filter(|entry| entry.owner == Some(by))
     }
 
-    /// Whether the owner of an order is a session that there was room for at first.
+    /// Whether the id is within the table's initial capacity. The fast path handles only such sessions.
     #[inline(always)]
     pub(crate) fn is_near(&self, session: SessionId) -> bool {
         self.sessions.near(session.0).is_some()
@@ -500,7 +533,8 @@ impl Sessions {
         self.acting.is_none()
     }
 
-    /// Notes the message of an [owned](Sessions::owned) session, and numbers the report that answers it.
+    /// Records the MsgSeqNum of a request from an [owned](Sessions::owned) session, and allocates the report
+    /// number for the response.
     #[inline(always)]
     pub(crate) fn answer(&mut self, session: SessionId, client_seq: u32) -> ReportSeq {
         let entry = self.sessions.near_mut(session.0).expect("the caller has found the session");
@@ -508,7 +542,7 @@ impl Sessions {
         self.next_report(session)
     }
 
-    /// Sends drop copies of the last event, which is one of this session, to all subscribers.
+    /// Sends drop copies of the last event, which must belong to `session`, to all subscribers.
     #[inline(always)]
     pub(crate) fn copy_last(&mut self, events: &mut EventSink, session: SessionId) {
         if !self.copies.is_empty() {
@@ -516,7 +550,8 @@ impl Sessions {
         }
     }
 
-    /// Numbers the next report of a [near](Sessions::is_near) session.
+    /// Allocates the next report number of a session that is [within the initial
+    /// capacity](Sessions::is_near).
     #[inline(always)]
     pub(crate) fn next_report(&mut self, session: SessionId) -> ReportSeq {
         let entry = self.sessions.near_mut(session.0).expect("the caller has found the session");
@@ -524,14 +559,14 @@ impl Sessions {
         entry.last_report
     }
 
-    /// The session's last report, which was one of the ledger, is not sent after all.
+    /// Frees the session's last report number, because the ledger event that used it was rolled back.
     pub(crate) fn take_back_report(&mut self, session: SessionId) {
         if let Some(entry) = self.get_mut(session) {
             entry.last_report.0 -= 1;
         }
     }
 
-    /// In the order of the recipients' numbers.
+    /// Copies the last event, if it is an execution report, to each subscriber in session id order.
     #[inline(never)]
     fn send_drop_copies(&mut self, events: &mut EventSink, session: SessionId) {
         let Some(original) = events.last() else { return };

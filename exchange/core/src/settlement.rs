@@ -1,4 +1,11 @@
-//! Funds and settlement: what open orders withhold, and how fills move money, shares and fees.
+//! Funds and settlement: what open orders reserve, and how fills move money, shares and fees.
+//!
+//! In an instrument that checks funds, a limit buy reserves its value plus the highest possible fee, and a
+//! sell reserves its quantity. Each fill can therefore be settled in the command that matches it. An incoming
+//! market buy instead pays from the available balance, which the matcher checks before each fill.
+//!
+//! Reservations are recomputed from the price and the open quantity, so fee rounding cannot accumulate over
+//! partial fills. Values are computed in 64 bits where they fit, and otherwise in 128.
 
 use crate::accounts::{Accounts, Holding, HoldingId};
 use crate::instruments::MatchingTerms;
@@ -9,18 +16,19 @@ use wire::event::RejectReason;
 use wire::market::Fees;
 use wire::{AccountId, CurrencyId, Money, Price, Qty};
 
-/// What is needed to withhold funds or shares for an order.
+/// The order fields that determine its reservation of funds or shares.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Exposure {
     pub(crate) holding: HoldingId,
     pub(crate) side: Side,
-    /// The price at which money is withheld for a buy; 0 if it pays from what is available.
+    /// The price at which a buy reserves money; 0 if the buy pays each fill from the available balance.
     pub(crate) limit: Price,
     pub(crate) fees: Fees,
 }
 
 impl Exposure {
-    /// The currency and the amount that are withheld while so much is open; `None` where shares are, or nothing.
+    /// The currency and amount reserved for an open quantity of `qty`. Returns `None` if the order reserves
+    /// shares or nothing.
     #[inline(always)]
     pub(crate) fn withheld(&self, market: &MatchingTerms, qty: Qty) -> Option<(CurrencyId, i128)> {
         match self.side {
@@ -38,10 +46,12 @@ pub(crate) fn notional_value(market: &MatchingTerms, price: Price, qty: Qty) -> 
     small_value(market, price, qty).map_or_else(|| large_value(market.scale, price, qty), i128::from)
 }
 
-/// The value, if it fits into 64 bits, as most do. Then each step with it is one instruction.
+/// The notional value, if it fits in 64 bits. Most values do, and each arithmetic step is then a single
+/// instruction.
 #[inline(always)]
 pub(crate) fn small_value(market: &MatchingTerms, price: Price, qty: Qty) -> Option<i64> {
-    // Prices are not below zero, quantities have 40 bits, and the scale is at most 10¹².
+    // The casts are lossless: quantities have 40 bits and the scale is at most 10¹². Prices are never
+    // negative.
     price.0.checked_mul(qty.0.cast_signed())?.checked_mul(market.scale.cast_signed())
 }
 
@@ -53,7 +63,8 @@ fn large_value(scale: u64, price: Price, qty: Qty) -> i128 {
 
 pub(crate) const MILLION: i64 = 1_000_000;
 
-/// `rate` millionths of a value, rounded towards zero: so a rebate is never more than a fee at the same rate.
+/// Computes `rate` millionths of `value`. Rounds towards zero, so a rebate never exceeds a fee at the same
+/// rate.
 #[inline(always)]
 pub(crate) fn fee(value: i128, rate: i32) -> i128 {
     let small = i64::try_from(value).ok().and_then(|value| small_fee(value, rate));
@@ -72,7 +83,7 @@ fn large_fee(value: i128, rate: i32) -> i128 {
     value / million * rate + value % million * rate / million
 }
 
-/// The money to withhold for an open buy of this quantity: its value at the worst price, and the highest fee.
+/// The money to reserve for an open buy: its value at the worst price, plus the highest possible fee.
 #[inline(always)]
 pub(crate) fn required_funds(market: &MatchingTerms, fees: Fees, limit: Price, qty: Qty) -> i128 {
     if qty == Qty(0) {
@@ -90,7 +101,7 @@ fn large_funds(scale: u64, fees: Fees, limit: Price, qty: Qty) -> i128 {
 }
 
 impl Accounts {
-    /// Whether the account can pay so much.
+    /// Checks that the account has at least `more` available.
     #[inline(always)]
     pub(crate) fn check_money(
         &self,
@@ -101,7 +112,8 @@ impl Accounts {
         if more > self.available(account, currency) { Err(RejectReason::InsufficientFunds) } else { Ok(()) }
     }
 
-    /// What the limits and permissions of an account see of it. Its position in a base asset is its balance, wherever that came from.
+    /// The holding to use in risk limit and permission checks. If the instrument has a base asset, the
+    /// position is the account's whole balance in that asset, however it was acquired.
     pub(crate) fn checked_holding(
         &self,
         market: &MatchingTerms,
@@ -116,7 +128,7 @@ impl Accounts {
         holding
     }
 
-    /// Whether the account can deliver so many shares.
+    /// Checks that the account has at least `more` shares that are not reserved for open sells.
     #[inline(always)]
     pub(crate) fn check_shares(&self, holding: Option<HoldingId>, more: i128) -> Result<(), RejectReason> {
         let free = holding
@@ -125,7 +137,7 @@ impl Accounts {
         if more > free { Err(RejectReason::InsufficientShares) } else { Ok(()) }
     }
 
-    /// Withholds shares or this money for a new order.
+    /// Adds a new order to its holding's open totals, which reserves a sell's shares, and reserves `money`.
     #[inline(always)]
     pub(crate) fn open_order(&mut self, market: &MatchingTerms, order: Exposure, qty: Qty, money: i128) {
         let row = &mut self.rows[order.holding.number() as usize];
@@ -147,13 +159,14 @@ impl Accounts {
         }
     }
 
-    /// Its balances have their places from now on, so that there is room when it is filled.
+    /// Allocates the account's balance slots when the order is accepted, so that settling a fill cannot run
+    /// out of capacity.
     #[inline(never)]
     fn place_balances(&mut self, account: AccountId, currencies: impl Iterator<Item = CurrencyId>) {
         currencies.for_each(|currency| _ = self.cash_mut(account, currency));
     }
 
-    /// Withholds more, or below zero less.
+    /// Moves `more` from the available to the reserved balance. A negative amount releases funds.
     #[inline(always)]
     fn withhold(&mut self, account: AccountId, currency: CurrencyId, more: i128) {
         let cash = self.cash_mut(account, currency);
@@ -161,7 +174,8 @@ impl Accounts {
         cash.withheld.0 += more;
     }
 
-    /// `qty` is the quantity that was open.
+    /// Removes an order from its holding's totals and releases the reservation for its remaining quantity
+    /// `qty`.
     #[inline(always)]
     pub(crate) fn close_order(&mut self, market: &MatchingTerms, order: Exposure, qty: Qty) {
         if order.holding == HoldingId::NONE {
@@ -171,7 +185,7 @@ impl Accounts {
         self.change_open_qty(market, order, qty, Qty(0));
     }
 
-    /// The open quantity of an order changes without a fill.
+    /// Adjusts the holding and the reservation when an order's open quantity changes without a fill.
     #[inline(always)]
     pub(crate) fn change_open_qty(&mut self, market: &MatchingTerms, order: Exposure, from: Qty, to: Qty) {
         if order.holding == HoldingId::NONE || from == to {
@@ -191,14 +205,15 @@ impl Accounts {
         }
     }
 
-    /// Withholds the money for an open order at another price.
+    /// Recomputes an open order's reservation at a new price.
     pub(crate) fn fund_at(&mut self, order: &mut Order, price: Price, market: &MatchingTerms) {
         self.change_open_qty(market, order.exposure(), order.leaves(), Qty(0));
         order.funded_at = price;
         self.change_open_qty(market, order.exposure(), Qty(0), order.leaves());
     }
 
-    /// Settles a fill of an order that had `before` open, and returns the fee. A complete fill closes the order.
+    /// Settles one side of a fill and returns its fee. `before` is the order's open quantity before the fill.
+    /// A complete fill also removes the order from the holding's count.
     pub(crate) fn settle_fill(
         &mut self,
         market: &MatchingTerms,
@@ -265,8 +280,8 @@ impl Accounts {
         }
     }
 
-    /// Reverses one side of a trade (`undo`) or settles it again, for a bust or a correction. The state of its order does not matter. Returns
-    /// the fee.
+    /// For a bust or correction, reverses one side of a trade (`undo`) or settles it again, whether or not
+    /// the order is still open. Returns the fee.
     pub(crate) fn rebook_fill(
         &mut self,
         market: &MatchingTerms,

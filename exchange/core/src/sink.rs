@@ -1,4 +1,4 @@
-//! The exchange's own ways to write events.
+//! Exchange-specific helpers for writing to the event sink.
 
 pub use app::EventSink;
 pub(crate) use app::Savepoint;
@@ -22,7 +22,7 @@ pub(crate) fn emit_about<B: EventBody>(
     rest.copy_from_slice(&body(*view).as_bytes()[size_of::<OrderView>()..]);
 }
 
-/// Whether the last event is a compact one of this session.
+/// Whether the last event is a compact transfer event for this session.
 #[inline]
 pub(crate) fn ends_with_compact(events: &EventSink, session: SessionId) -> bool {
     events.last_header().is_some_and(|last| last.kind == compact::KIND && { last.session } == session)
@@ -41,7 +41,7 @@ pub(crate) fn add_transfer(events: &mut EventSink, body: &MoneyTransferred, step
     events.end_last_at(length);
 }
 
-/// The last event goes to an agent.
+/// Addresses the last event to the agent session that sent the request on the owner's behalf.
 pub(crate) fn mark_last_for(events: &mut EventSink, agent: SessionId) {
     event::mark_copy(events.last_mut(0), event::CopyOf::new(0, agent));
 }

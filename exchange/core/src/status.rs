@@ -1,4 +1,5 @@
-//! Order status requests, and requests that a client may have sent before (FIX PossResend). They change no order.
+//! Order status requests, and requests that a client may have sent before (FIX PossResend). They change no
+//! order.
 
 use crate::cl_ord_ids::{ClOrdIdState, ClosedOrder};
 use crate::exchange::{CommandContext, Exchange};
@@ -11,23 +12,24 @@ use wire::event::{
 use wire::extension::{EndedOrder, Extended, PossibleResend};
 use wire::{ClOrdId, Command, InstrumentId, SessionId};
 
-/// A question about one order.
+/// A request for the status of one order.
 pub(crate) struct StatusQuery {
     pub(crate) session: SessionId,
     /// The ClOrdID that names the order.
     pub(crate) name: ClOrdId,
     /// The client's identifier of the request; empty if it gave none.
     pub(crate) request: ClOrdId,
-    /// As in the request.
+    /// The instrument given in the request, reported only if the order's own is unknown.
     pub(crate) instrument: InstrumentId,
-    /// As in the request.
+    /// The side given in the request, reported only if the order's own is unknown.
     pub(crate) side: Side,
-    /// It answers a possible resend, not a status request.
+    /// Whether the query comes from a PossResend duplicate instead of a status request.
     pub(crate) resent: bool,
 }
 
 impl Exchange {
-    /// Reports one order, by any ClOrdID that it has or had, or that of a request for it.
+    /// Reports an order's status. The client may identify the order by its current or a former ClOrdID, or by
+    /// that of a cancel request for it.
     pub(crate) fn report_status(&mut self, command: &StatusRequest, context: &mut CommandContext<'_>) {
         let StatusRequest { session, client_seq, instrument, side, cl_ord_id: asked, request, .. } = *command;
         let rejected = |reason| StatusRejected { instrument, side, reason, reserved: [0; 2], asked, request };
@@ -108,7 +110,8 @@ impl Exchange {
         }
     }
 
-    /// Reports the open orders that a request selects, each with their number.
+    /// Sends a status report for each open order that the request selects. Each report includes its position
+    /// and the total count.
     pub(crate) fn report_mass_status(
         &mut self,
         command: &MassStatusRequest,
@@ -145,8 +148,9 @@ impl Exchange {
         }
     }
 
-    /// Answers a request with a used ClOrdID by the state of its order. False if the ClOrdID is new: then the request was not
-    /// received before, and is executed. False too if the exchange has forgotten the order: then the request is refused as a duplicate.
+    /// If a PossResend request's ClOrdID was already used, responds with the order's status and returns true.
+    /// Otherwise the caller processes the request normally: it is executed if the ClOrdID is new, or rejected
+    /// as a duplicate if the order's state has been evicted.
     #[cold]
     pub(crate) fn answer_possible_resend(
         &mut self,
@@ -167,7 +171,8 @@ impl Exchange {
         else {
             return false;
         };
-        // The client learns the state of its order even if the session is logged on at another gateway by now.
+        // Ignore the result: report the order's status even if the session has since logged on through
+        // another gateway.
         self.sessions.accept_message(session, context.sender, client_seq);
         let query =
             StatusQuery { session, name, request: ClOrdId::default(), instrument, side, resent: true };

@@ -1,4 +1,5 @@
-//! Market supervision: cancels on behalf of participants, the kill switch, verification, and the end of the trading day.
+//! Market supervision: cancels on behalf of participants, the kill switch, verification, and the end of the
+//! trading day.
 
 use crate::cl_ord_ids::ClOrdIdState;
 use crate::exchange::{CommandContext, Exchange};
@@ -23,7 +24,7 @@ impl Exchange {
     pub(crate) fn cancel_for(&mut self, command: &CancelFor, context: &mut CommandContext<'_>) {
         let CancelFor { session, cl_ord_id, act } = *command;
         let key = self.cl_ord_ids.key(session, cl_ord_id);
-        // Under rules 1, only the present ClOrdID finds the order.
+        // Under rules version 1, only the order's current ClOrdID identifies it.
         let is_former = |id| matches!(self.cl_ord_ids.get(id).state, ClOrdIdState::Redirect(_));
         let used =
             if !self.rules.former_ids_find_the_order() && self.cl_ord_ids.find(&key).is_some_and(is_former) {
@@ -44,7 +45,7 @@ impl Exchange {
         announce_mass_cancel(MassScope::Session, session.0, 1, act, context);
     }
 
-    /// Cancels many orders, of any session.
+    /// Executes an operator's mass cancel, which can affect the orders of any session.
     pub(crate) fn mass_cancel_for(&mut self, command: &MassCancelFor, context: &mut CommandContext<'_>) {
         let MassCancelFor { scope, subject, act, .. } = *command;
         let reason = CancelReason::Operator;
@@ -62,7 +63,8 @@ impl Exchange {
         announce_mass_cancel(scope, subject, count, act, context);
     }
 
-    /// The kill switch of a participant.
+    /// Sets or clears the operators' kill switch for a participant. Stopping a participant cancels all its
+    /// orders.
     pub(crate) fn set_trading(&mut self, command: &SetTrading, context: &mut CommandContext<'_>) {
         let SetTrading { participant, trading, act, .. } = *command;
         match self.accounts.participant_mut(participant) {
@@ -120,8 +122,8 @@ impl Exchange {
         })
     }
 
-    /// The time goes back to `now`: what has happened "later" has happened now. Orders and holds keep the expiry that was reported to
-    /// their owners.
+    /// Handles the log's clock being set back to `now`: past events with a later timestamp are treated as
+    /// having happened at `now`. Orders and holds keep the expiry times that were reported to their owners.
     pub(crate) fn reset_time(&mut self, now: wire::Nanos) {
         self.day_began = self.day_began.min(now);
         self.sessions.reset_time(now);

@@ -20,12 +20,13 @@ pub(crate) struct TradeParty {
     /// The fee rate, in millionths.
     pub(crate) rate: i32,
     pub(crate) fee: Money,
-    /// The event that reported the trade last, and its kind; unknown under rules 1.
+    /// The event that last reported this side of the trade; `told_by` gives its kind. Unknown under rules
+    /// version 1.
     pub(crate) execution: Outbound,
     pub(crate) told_by: LastReport,
 }
 
-/// A trade with its corrections.
+/// A trade, as amended by any bust or correction.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trade {
     pub(crate) trade: TradeId,
@@ -72,13 +73,13 @@ impl Trade {
     }
 }
 
-/// The last trades of the day: a new one replaces the oldest if there are as many as the limit.
+/// A bounded queue of the day's most recent trades. When it is full, each new trade evicts the oldest.
 #[derive(Clone, Debug)]
 pub(crate) struct Trades {
-    /// In the order of their numbers, without gaps.
+    /// The stored trades, with consecutive ids.
     kept: BlockQueue<Trade>,
     limit: usize,
-    /// The number of the last trade, kept or not.
+    /// The id of the latest trade, even if it is no longer stored.
     pub(crate) last: TradeId,
     /// Trades up to this one belong to earlier days.
     pub(crate) before_today: TradeId,
@@ -125,7 +126,7 @@ impl Trades {
         TradeId(self.last.0 + 1)
     }
 
-    /// Keeps the [next](Trades::next) trade, which is made in its place.
+    /// Assigns the [next](Trades::next) trade id and stores the trade, constructing it in place.
     #[inline(always)]
     pub(crate) fn record(&mut self, trade: impl FnOnce(TradeId) -> Trade) {
         let number = self.next();
@@ -133,7 +134,7 @@ impl Trades {
         self.keep(|| trade(number));
     }
 
-    /// The trade that the next one replaces.
+    /// The trade that the next one will evict, if the queue is full.
     #[inline]
     pub(crate) fn next_to_drop(&self) -> Option<&Trade> {
         if self.kept.len() >= self.limit { self.kept.get(0) } else { None }
@@ -162,7 +163,8 @@ impl Trades {
         self.kept.iter()
     }
 
-    /// Takes a trade from a snapshot; `None` if it cannot have been kept.
+    /// Appends a trade from a snapshot. Returns `None` if it is out of sequence or outside the range of
+    /// trades that the queue could hold.
     pub(crate) fn restore(&mut self, trade: Trade) -> Option<()> {
         let of_today = trade.trade > self.before_today && trade.trade <= self.last;
         let follows = self.kept.last().is_none_or(|before| before.trade.0 + 1 == trade.trade.0);
@@ -173,12 +175,13 @@ impl Trades {
         Some(())
     }
 
-    /// Whether the restored trades are the last ones.
+    /// Whether the restored trades, if any, end with the latest trade.
     pub(crate) fn is_complete(&self) -> bool {
         self.kept.last().is_none_or(|last| last.trade == self.last)
     }
 
-    /// Takes from a snapshot which events have reported a trade; `None` if the trade was not restored.
+    /// Restores the numbers of the events that reported a trade. Returns `None` if the trade itself was not
+    /// restored.
     pub(crate) fn restore_executions(
         &mut self,
         trade: TradeId,
@@ -204,7 +207,7 @@ impl Trades {
         self.find(trade).filter(|kept| !kept.busted)
     }
 
-    /// From now on, no trade of the day can be changed.
+    /// Discards the day's trades, which can then no longer be busted or corrected.
     pub(crate) fn end_day(&mut self) {
         self.before_today = self.last;
         self.kept.clear();

@@ -1,5 +1,6 @@
-//! Tells market data which quantity of market buys an auction would leave out. Followers compute the indicative price from their own
-//! books, and only the engine knows who can pay. Rules 7.
+//! Publishes the quantity of market buys that an auction would exclude for lack of funds. Market data
+//! services compute the indicative price from their own copy of the book, but only the engine knows who can
+//! pay. Since rules version 7.
 
 use crate::calls::own_action;
 use crate::exchange::{CommandContext, Exchange};
@@ -7,15 +8,17 @@ use std::collections::BTreeMap;
 use wire::attachment::UnfundedBuys;
 use wire::{AttachmentBuffer, Event, EventData, InstrumentId, Nanos, Qty};
 
-/// Any command can change what an account can pay. All calls are checked once in each such period.
+/// How often all auction calls are rechecked. This is needed because any command can change an account's
+/// funds.
 const PERIOD: Nanos = Nanos::from_millis(100);
-/// A call with more market buys is checked only then: a check looks at each of them.
+/// An auction call with more market buys than this is rechecked only once per `PERIOD`, not after each
+/// relevant command, because a check visits every one of them.
 const MAX_CHECKED_AT_ONCE: u32 = 1_000;
 
-/// The instruments whose market buys wait for an auction and have to pay.
+/// The instruments that check funds and have market buys waiting for an auction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WatchedBuys {
-    /// With the quantity that was reported last.
+    /// The last reported unfunded quantity of each watched instrument.
     pub(crate) reported: BTreeMap<InstrumentId, Qty>,
     pub(crate) next_check: Nanos,
 }
@@ -34,7 +37,7 @@ fn instrument_of(event: &[u8]) -> Option<InstrumentId> {
 }
 
 impl Exchange {
-    /// A market buy may have joined the instrument's auction.
+    /// Starts watching an instrument if market buys that need funds are now waiting for its auction.
     #[cold]
     pub(crate) fn watch_market_buys(&mut self, id: InstrumentId) {
         let has_buys =
@@ -44,7 +47,7 @@ impl Exchange {
         }
     }
 
-    /// Checks the instruments that the events of the command are about.
+    /// Rechecks the unfunded quantity of each watched instrument that the current command's events affect.
     #[inline(always)]
     pub(crate) fn check_changed_calls(&mut self, context: &mut CommandContext<'_>) {
         if !self.watched_buys.reported.is_empty() {
@@ -73,7 +76,7 @@ impl Exchange {
         self.next_call_end = self.next_call_end.min(at);
     }
 
-    /// Checks all instruments if a new period has begun.
+    /// Rechecks all watched instruments if the periodic check is due.
     pub(crate) fn check_due_calls(&mut self, context: &mut CommandContext<'_>) {
         if self.watched_buys.next_check <= context.timestamp {
             let watched: Vec<_> = self.watched_buys.reported.keys().copied().collect();
@@ -81,7 +84,7 @@ impl Exchange {
         }
     }
 
-    /// Reports the quantity if it has changed.
+    /// Recomputes a watched instrument's unfunded market buy quantity, and reports it if it has changed.
     pub(crate) fn check_market_buys(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
         let Some((reported, instrument)) =
             self.watched_buys.reported.remove(&id).zip(self.instruments.get(id))

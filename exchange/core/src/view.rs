@@ -36,12 +36,12 @@ pub struct BookView<'a> {
     pub(crate) market: &'a MatchingTerms,
 }
 
-/// An open hold: money that is withheld for a transfer.
+/// An open hold: money reserved for a pending transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct HoldView {
-    /// The participant that asked for it.
+    /// The participant that placed the hold.
     pub participant: ParticipantId,
-    /// Its id.
+    /// The id of the request that placed the hold.
     pub id: ClOrdId,
     /// The account that pays.
     pub debit: AccountId,
@@ -49,7 +49,7 @@ pub struct HoldView {
     pub credit: AccountId,
     /// The currency.
     pub currency: CurrencyId,
-    /// The withheld amount.
+    /// The reserved amount.
     pub amount: Money,
     /// When it expires; 0 for never.
     pub expires: Nanos,
@@ -88,7 +88,7 @@ impl<'a> BookView<'a> {
 }
 
 impl Exchange {
-    /// Its limits: those that it was created with, or that the log has set.
+    /// The current capacity limits: the initial ones, unless the log has changed them.
     #[must_use]
     pub fn limits(&self) -> &Limits {
         &self.limits
@@ -106,8 +106,8 @@ impl Exchange {
         self.rules
     }
 
-    /// When the trading day began: the timestamp of the command that ended the day before. 0 while no day has ended under rules
-    /// 2.
+    /// When the trading day began: the timestamp of the command that ended the previous day. It is 0 until a
+    /// day has ended under rules version 2 or later.
     #[must_use]
     pub fn day_began(&self) -> Nanos {
         self.day_began
@@ -119,7 +119,7 @@ impl Exchange {
         self.instruments.get(id)
     }
 
-    /// Its base asset, tick table and fee schedule.
+    /// An instrument's base asset, tick table and fee schedule.
     #[must_use]
     pub fn market_terms(&self, id: InstrumentId) -> Option<wire::market::MarketTerms> {
         self.instruments.market_terms(id)
@@ -148,7 +148,8 @@ impl Exchange {
         self.auction_queue(id, 0)
     }
 
-    /// The market orders of a side that take part in the auction, by time. They are filled first, and are on no level of the book.
+    /// The market orders of a side that take part in the auction, by time. They are filled first, and are on
+    /// no level of the book.
     pub fn market_orders(&self, id: InstrumentId, side: Side) -> impl Iterator<Item = OrderView> {
         self.auction_queue(id, book::auction::MarketOrders::key(side))
     }
@@ -164,13 +165,14 @@ impl Exchange {
         levels.flat_map(|level| self.orders.queue(level)).map(|slot| self.orders.order(slot).view)
     }
 
-    /// `None` if the number is 0 or not below the limit.
+    /// A session's state; `None` if the id is 0 or out of range.
     #[must_use]
     pub fn session(&self, id: SessionId) -> Option<&Session> {
         self.sessions.get(id)
     }
 
-    /// Whether and when the session's orders are cancelled because its client is gone; `None` as for [`Exchange::session`].
+    /// Whether and when the session's orders are cancelled because its client is gone; `None` as for
+    /// [`Exchange::session`].
     #[must_use]
     pub fn cancel_on_disconnect(&self, id: SessionId) -> Option<&CancelOnDisconnectState> {
         self.sessions.get(id).and_then(|_| self.disconnects.get(id))
@@ -189,19 +191,20 @@ impl Exchange {
         self.accounts.cash(account, currency)
     }
 
-    /// The account of this name: one that a client has opened, or the trading account whose number it is.
+    /// Finds an account by name. An all-digit name is the id of a configured account; any other refers to an
+    /// opened account.
     #[must_use]
     pub fn account(&self, name: &AccountName) -> Option<AccountId> {
         self.find_account(name)
     }
 
-    /// What an account may do with its money; `None` if it does not exist.
+    /// An account's status and overdraft setting; `None` if it does not exist.
     #[must_use]
     pub fn account_status(&self, account: AccountId) -> Option<(AccountStatus, Overdraft)> {
         self.accounts.terms(account).map(|terms| (terms.status, terms.overdraft))
     }
 
-    /// The account that stands for the cluster to which an account has moved; `None` if it is here.
+    /// The transit account of the cluster that an account has moved to; `None` if it has not moved.
     #[must_use]
     pub fn moved_to(&self, account: AccountId) -> Option<AccountId> {
         self.ledger.moved.get(&account).copied()
@@ -213,13 +216,14 @@ impl Exchange {
         self.accounts.opened.name(account)
     }
 
-    /// The names of accounts, and the ids of open orders and holds, that 20 bytes cannot hold.
+    /// The full strings of the account names, and of the ids of open orders and holds, that do not fit in 20
+    /// bytes.
     pub fn long_ids(&self) -> impl Iterator<Item = &str> {
         let of_orders = self.orders.slots().flat_map(|(_, order)| self.echoes.get(order.echo).strings());
         self.ledger.strings.kept.values().map(|string| &**string).chain(of_orders)
     }
 
-    /// The string of an account's name, which is more than its key if 20 bytes cannot hold it.
+    /// The full string of an account name, even if it is too long for its 20-byte key.
     #[must_use]
     pub fn account_string(&self, name: AccountName) -> wire::strings::IdString<'_> {
         use wire::strings::IdString;
@@ -253,7 +257,8 @@ impl Exchange {
             .map_or_else(Holding::default, |id| *self.accounts.holding(id))
     }
 
-    /// Deposits less withdrawals in a currency: what the house account `bank` owes. All balances and the collected fees add up to it.
+    /// Deposits less withdrawals in a currency: what the house account `bank` owes. All balances and the
+    /// collected fees add up to it.
     #[must_use]
     pub fn deposited(&self, currency: CurrencyId) -> Money {
         self.accounts.currency(currency).map_or(Money(0), |currency| currency.moved)
@@ -271,27 +276,29 @@ impl Exchange {
         self.orders.len()
     }
 
-    /// Number of ClOrdIDs of the trading day that are remembered; before rules 3, all of them.
+    /// The number of today's ClOrdIDs that are in memory. Before rules version 3, none are evicted.
     #[must_use]
     pub fn names_used(&self) -> usize {
         self.cl_ord_ids.len()
     }
 
-    /// Number of ClOrdIDs for which there must be room. Under rules 3 the others are forgotten when it is used up.
+    /// The number of ClOrdIDs that cannot be evicted: one per open order since rules version 3, and all of
+    /// them before.
     #[must_use]
     pub fn names_needed(&self) -> usize {
         if self.rules.forgets_old_ids() { self.orders.len() } else { self.cl_ord_ids.len() }
     }
 
-    /// The command up to which a gateway's index must be complete, so that the exchange can tell whether a ClOrdID that it does not
-    /// remember was used in the trading day. `None` if it remembers all.
+    /// The ClOrdID eviction watermark. A gateway's index must be complete up to this command for the exchange
+    /// to tell whether an unknown ClOrdID was used today. `None` if nothing has been evicted.
     #[must_use]
     pub fn names_forgotten(&self) -> Option<Seq> {
         let forgotten = self.cl_ord_ids.forgotten;
         forgotten.any.then_some(forgotten.up_to)
     }
 
-    /// Checks the consistency of the whole state. Takes time in proportion to its size: for tests and investigations.
+    /// Checks the consistency of the whole state. Takes time in proportion to its size: for tests and
+    /// investigations.
     pub fn audit(&self) -> Result<(), Violation> {
         crate::audit::audit_state(self)
     }
@@ -302,7 +309,7 @@ impl Exchange {
         self.accounts.currency(currency).map(|found| (found.code, found.decimals))
     }
 
-    /// The money of every account that has any, available or withheld, by account and currency.
+    /// All non-zero balances, available or reserved, by account and currency.
     pub fn cash_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> {
         self.all_balances().filter(|(_, _, cash)| *cash != Cash::default())
     }

@@ -1,5 +1,6 @@
-//! The accounts that clients have opened, found by name, and their balances. Tens of millions fit: an account takes one cache line, and
-//! each currency beyond its first one most of another.
+//! The store of accounts that clients have opened, indexed by name, with their balances. It is compact enough
+//! for tens of millions: an account and its first balance share one cache line, and each additional currency
+//! takes most of another.
 
 use super::FIRST_ACCOUNT;
 use super::growing_index::GrowingIndex;
@@ -10,7 +11,7 @@ use crate::limits::{MAX_CURRENCIES, MAX_PARTICIPANTS};
 use wire::command::{AccountStatus, Overdraft};
 use wire::{AccountId, AccountName, CurrencyId, ParticipantId};
 
-/// Whose account it is, and what it may do with its money.
+/// An account's owner, status and overdraft setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AccountTerms {
     pub(crate) participant: ParticipantId,
@@ -49,13 +50,12 @@ impl PackedTerms {
         }
     }
 
-    /// 0 before the first.
+    /// The currency of the account's first balance; 0 if it has no balance yet.
     fn currency(self) -> CurrencyId {
         CurrencyId((self.0 >> CURRENCY_SHIFT) as u16 & ((1 << (STATUS_SHIFT - CURRENCY_SHIFT)) - 1))
     }
 }
 
-/// One account.
 #[derive(Clone, Copy, Debug)]
 #[repr(align(64))]
 struct LedgerAccount {
@@ -63,35 +63,35 @@ struct LedgerAccount {
     cash: Cash,
     name: AccountName,
     terms: PackedTerms,
-    /// The balance in its second currency, or [`NONE`].
+    /// The index of the account's second balance, which starts a linked list, or [`NONE`].
     further: u32,
-    /// Open holds whose money is for this account.
+    /// The number of open holds that would credit this account.
     incoming: u32,
 }
 
 const _: () = assert!(size_of::<LedgerAccount>() == 64);
 
-/// No balance.
+/// Terminates an account's linked list of balances.
 const NONE: u32 = u32::MAX;
-/// The position of no account.
+/// An account index that means "not found".
 pub(super) const NO_ACCOUNT: u32 = u32::MAX;
 
-/// A balance in a further currency.
+/// A balance in a currency other than the account's first.
 #[derive(Clone, Copy, Debug)]
 struct FurtherBalance {
     cash: Cash,
     currency: CurrencyId,
-    /// The account's balance in its next currency, or [`NONE`].
+    /// The index of the account's next balance, or [`NONE`].
     next: u32,
 }
 
-/// All opened accounts, in the order of their numbers.
+/// All opened accounts, in id order.
 #[derive(Clone, Debug)]
 pub(crate) struct LedgerAccounts {
     accounts: GrowingList<LedgerAccount>,
     further: GrowingList<FurtherBalance>,
     names: GrowingIndex,
-    /// An account takes a place, and another one for each currency beyond its first.
+    /// Slot usage per participant. An account takes one slot, plus one for each currency beyond its first.
     places: Shares,
 }
 
@@ -113,7 +113,7 @@ impl LedgerAccounts {
         }
     }
 
-    /// Raises the limits of participants and of places.
+    /// Raises the limits on participants and account slots.
     pub(crate) fn raise(&mut self, participants: u32, places: u32) {
         self.places.raise(participants, places);
     }
@@ -157,14 +157,14 @@ impl LedgerAccounts {
         number(at)
     }
 
-    /// Takes back the last [`LedgerAccounts::open`]. The account has no balance.
+    /// Rolls back the last [`LedgerAccounts::open`]. The account must have no balance.
     pub(super) fn remove_newest(&mut self, hash: u64) {
         let account = self.accounts.pop().expect("one was opened");
         self.names.remove(hash, u32::try_from(self.accounts.len()).expect("there are fewer places"));
         self.places.release(account.terms.terms().participant);
     }
 
-    /// Takes back the last balance that was made, which is one of this account and is zero.
+    /// Rolls back the creation of the newest balance, which must belong to this account and be zero.
     pub(super) fn remove_newest_balance(&mut self, account: AccountId) {
         let found = self.existing(account);
         let (terms, second) = (found.terms.terms(), found.further);
@@ -203,13 +203,13 @@ impl LedgerAccounts {
         self.get(account).map(|found| found.terms.terms())
     }
 
-    /// Changes what an existing account may do.
+    /// Replaces the terms of an existing account.
     pub(crate) fn set_terms(&mut self, account: AccountId, terms: AccountTerms) {
         let found = self.existing(account);
         found.terms = PackedTerms::new(terms, found.terms.currency());
     }
 
-    /// Number of open holds whose money is for an existing account.
+    /// The number of open holds that would credit this account, which must exist.
     pub(crate) fn incoming(&mut self, account: AccountId) -> &mut u32 {
         &mut self.existing(account).incoming
     }
@@ -240,7 +240,8 @@ impl LedgerAccounts {
         self.balances(account).find(|(of, _)| *of == currency).map(|(_, cash)| cash)
     }
 
-    /// Whether the account's first money in this currency would take a place that its participant may not take.
+    /// Whether the account needs a new balance slot for this currency, but its participant has no capacity
+    /// left.
     #[inline]
     pub(crate) fn lacks_place(&self, account: AccountId, currency: CurrencyId) -> bool {
         let Some(found) = self.get(account) else { return false };
@@ -251,7 +252,7 @@ impl LedgerAccounts {
             && !self.places.has_room(found.terms.terms().participant)
     }
 
-    /// The balance of an existing account, which is made if the account never had money in the currency.
+    /// An existing account's balance in this currency, created on first use.
     #[inline(always)]
     pub(crate) fn cash_mut(&mut self, account: AccountId, currency: CurrencyId) -> &mut Cash {
         let at = position(account).expect("the caller has found the account");
@@ -291,14 +292,14 @@ impl LedgerAccounts {
         (0..).map(number).zip(self.accounts.iter()).map(|(id, found)| (id, found.name, found.terms.terms()))
     }
 
-    /// The money of every account, by number, in the order of the first use of its currencies.
+    /// Iterates over all balances, ordered by account id, then by when the account first used each currency.
     pub(crate) fn all_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> + Clone {
         self.iter().flat_map(|(account, ..)| {
             self.balances(account).map(move |(currency, cash)| (account, currency, cash))
         })
     }
 
-    /// Number of open holds for each account.
+    /// For each account, the number of open holds that would credit it.
     pub(super) fn all_incoming(&self) -> impl Iterator<Item = (AccountId, u32)> {
         (0..).map(number).zip(self.accounts.iter()).map(|(account, found)| (account, found.incoming))
     }
@@ -311,7 +312,8 @@ impl LedgerAccounts {
         self.names.prefetch(hash);
     }
 
-    /// The position of the account whose name probably has this hash; [`NO_ACCOUNT`] for none. Its index entry should be there.
+    /// The index of the account whose name probably has this hash, or [`NO_ACCOUNT`]. Call `prefetch_index`
+    /// earlier, so that the bucket is already cached.
     #[inline]
     pub(super) fn find_probable(&self, hash: u64) -> u32 {
         self.names.find(hash, |_| true).unwrap_or(NO_ACCOUNT)

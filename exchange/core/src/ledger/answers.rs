@@ -1,4 +1,7 @@
-//! A request while it is executed, and the events that answer it.
+//! Ledger requests during execution, their rejections, and their response events.
+//!
+//! Since rules version 6, each response carries a `Step` that identifies the batch and operation and says
+//! whether the idempotency key was consumed.
 
 use super::{Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
@@ -11,31 +14,32 @@ use wire::{
     SessionId,
 };
 
-/// Who has sent a command.
+/// The session or API key that sent a command.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Sender {
     pub(super) session: SessionId,
     pub(super) participant: ParticipantId,
-    /// Of its batch; 0 for another command.
+    /// The token that identifies the batch; 0 for a single command.
     pub(super) token: u64,
-    /// Those of its API key; all for a session.
+    /// The API key's scopes. An ordinary session has all scopes.
     pub(super) scopes: Scopes,
-    /// Its batch asks for compact events.
+    /// Whether the batch requests compact events.
     pub(super) is_compact: bool,
 }
 
-/// An operation, and where it comes from.
+/// An operation together with its sender and its position in the batch.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Request<'a> {
     pub(super) sender: Sender,
     pub(super) operation: Operation<'a>,
-    /// Whose id it uses, and whose accounts: the sender's participant, unless a repair books it.
+    /// The participant whose idempotency keys and accounts the request uses. This is the sender's, except
+    /// when a cross-cluster repair rebooks a request for another participant.
     pub(super) participant: ParticipantId,
     pub(super) rebook: Option<Rebook>,
     pub(super) fingerprint: u64,
-    /// Its place in the batch, from 1.
+    /// The operation's 1-based position in the batch.
     pub(super) number: u8,
-    /// The first event of its chain.
+    /// The number of the first event emitted for this request's linked chain.
     start: Outbound,
 }
 
@@ -57,22 +61,24 @@ impl<'a> Request<'a> {
         self.operation.id()
     }
 
-    /// Whether its sender cannot choose the id.
+    /// Whether the idempotency key is fixed by an earlier request, as for a reversal or repair, instead of
+    /// chosen by the sender.
     pub(super) fn id_is_derived(&self) -> bool {
         self.rebook.is_some() || self.operation.attachments.get(AttachmentKind::Reverses).is_some()
     }
 }
 
-/// Why a request is refused, and which leg of it: the account that pays is leg 1 of a plain transfer, the other one leg 2.
+/// Why a request is rejected, and which leg is at fault. In a simple transfer, the debit account is leg 1 and
+/// the credit account is leg 2.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Refusal {
     pub(super) reason: RejectReason,
     pub(super) detail: Option<RefusalDetail>,
-    /// 0 for the whole request.
+    /// The leg at fault, counted from 1; 0 if the rejection concerns the whole request.
     pub(super) leg: u8,
-    /// The transit account of the cluster where the account is now; 0 for any other reason.
+    /// For `AccountMoved`, the transit account of the cluster that the account moved to; otherwise 0.
     pub(super) moved_to: AccountId,
-    /// The first request with this id, if this is not the first.
+    /// The sequence number of the command that first used this idempotency key; 0 if the key is new.
     pub(super) first: Seq,
 }
 
@@ -97,19 +103,20 @@ impl From<RefusalDetail> for Refusal {
     }
 }
 
-/// Names the refused leg.
+/// Returns a `map_err` adapter that attributes a rejection to this leg.
 pub(super) fn of_leg<R: Into<Refusal>>(leg: u8) -> impl Fn(R) -> Refusal {
     move |refusal| Refusal { leg, ..refusal.into() }
 }
 
 impl Refusal {
-    /// Whether a refusal by a request's own checks uses its id up. The others pass.
+    /// Whether this rejection, raised by the operation's own checks, consumes the idempotency key. If not,
+    /// the client may retry with the same key.
     pub(super) fn is_final(self) -> bool {
         !matches!(self.reason, RejectReason::BookFull | RejectReason::IdUnchecked)
             && self.detail != Some(RefusalDetail::KeyNotPermitted)
     }
 
-    /// Whether the request is only turned away: its sender is to send it again in a moment.
+    /// Whether the rejection is retryable, so that the sender should resend the request shortly.
     pub(super) fn is_temporary(self) -> bool {
         use RejectReason::{IdUnchecked, NotLoggedOn, Quarantined};
         matches!(
@@ -118,18 +125,20 @@ impl Refusal {
         )
     }
 
-    /// The refusal of the other requests of the chain.
+    /// The rejection reported for the other requests in a failed chain: the same reason, with the detail
+    /// `LinkedFailed`.
     pub(super) fn of_another(self) -> Self {
         Self { detail: Some(RefusalDetail::LinkedFailed), first: self.first, ..self.reason.into() }
     }
 
-    /// What a [`UsedId`] keeps, so that a repeated request gets the same answer, with the same cluster.
+    /// Encodes the rejection for a [`UsedId`]. The amount field carries `moved_to`, so that a retry is
+    /// referred to the same cluster.
     pub(super) fn to_remember(self) -> (Money, Outcome) {
         let Self { reason, detail, leg, moved_to, .. } = self;
         (Money(moved_to.0.into()), Outcome::Refused { reason, leg, detail })
     }
 
-    /// `None` if the request was executed.
+    /// Decodes the rejection stored with an idempotency key. Returns `None` if the request was executed.
     pub(super) fn remembered(used: &UsedId) -> Option<Self> {
         let Outcome::Refused { reason, leg, detail } = used.outcome else { return None };
         let moved_to = AccountId(u32::try_from(used.amount.0).unwrap_or(0));
@@ -137,14 +146,14 @@ impl Refusal {
     }
 }
 
-/// What an answer is, which decides what comes back with it.
+/// The kind of response, which determines the attachments that it echoes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Answer {
     /// The first event of a request that is executed.
     Executed,
-    /// A further leg.
+    /// The event for the second or a later leg of a multi-leg transfer.
     Further,
-    /// A refusal, or a repetition.
+    /// A rejection, or the replayed response to a retry.
     NotExecuted { uses_id: bool },
 }
 
@@ -155,7 +164,7 @@ pub(super) fn add_label(attached: &mut AttachmentBuffer, label: Label) {
     }
 }
 
-/// Adds an operation that the event's body does not describe.
+/// Attaches the operation itself, for events whose body does not describe it.
 pub(super) fn add_action(attached: &mut AttachmentBuffer, action: Action<'_>) {
     attached.add_with(AttachmentKind::Change, |to| {
         to.push(action.kind() as u8);
@@ -164,7 +173,8 @@ pub(super) fn add_action(attached: &mut AttachmentBuffer, action: Action<'_>) {
 }
 
 impl Exchange {
-    /// Sends an event of the ledger. From rules 6 on `details` adds to what the command has brought along.
+    /// Sends a ledger event. Since rules version 6, `details` supplies its attachments; earlier versions
+    /// attach nothing.
     pub(super) fn report_detailed<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
@@ -180,7 +190,8 @@ impl Exchange {
         self.sessions.report_with(context.events, session, body, attached.get());
     }
 
-    /// The step of a request that stands alone. `receiver`: the account whose balance the event shows beside that of the payer.
+    /// Builds the `Step` that ties a response to its operation, as if the request were not part of a chain.
+    /// `receiver` is the credit account whose balance the event shows alongside the payer's.
     pub(super) fn step_of(&self, request: &Request<'_>, answer: Answer, receiver: Option<AccountId>) -> Step {
         let Request { sender, fingerprint, number, .. } = *request;
         let receiver = receiver.and_then(|account| self.accounts.terms(account));
@@ -191,7 +202,8 @@ impl Exchange {
         Step { fingerprint, token: sender.token, number, flags, back: 0 }
     }
 
-    /// Answers a request; see [`Exchange::step_of`].
+    /// Sends the response to a request, with its echoed attachments and its `Step`; see
+    /// [`Exchange::step_of`].
     pub(super) fn answer_request<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
@@ -254,10 +266,11 @@ impl Exchange {
         }
     }
 
-    /// Says that the request was executed before.
+    /// Responds to a retry of an executed request with `TransferRepeated`.
     pub(super) fn repeat(&mut self, request: &Request<'_>, used: &UsedId, context: &mut CommandContext<'_>) {
         let UsedId { id, kind, amount, first, .. } = *used;
-        // A recalled id of legs has no amount.
+        // A multi-leg transfer's key that was recalled from a gateway has no stored amount, so recompute it
+        // from the legs.
         let received = || {
             request.operation.legs().iter().map(|leg| { leg.amount }.0.max(0)).fold(0, i128::saturating_add)
         };
@@ -267,7 +280,8 @@ impl Exchange {
     }
 }
 
-/// The attachments of an operation that come back. The first one only if it is executed; the last one with every leg.
+/// The attachments of an operation that responses echo. The order matters: the first is echoed only if the
+/// operation is executed, and only the last is repeated with every leg.
 const RETURNED: [AttachmentKind; 7] = [
     AttachmentKind::Metadata,
     AttachmentKind::ValueDate,

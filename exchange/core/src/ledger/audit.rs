@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use wire::command::AccountStatus;
 use wire::{AccountId, ParticipantId};
 
-/// Checks holds, ids and the places of participants. [`crate::audit`] checks the money.
+/// Checks the holds, their idempotency keys and each participant's slot counts. [`crate::audit`] checks the
+/// balances.
 pub(crate) fn audit_ledger(exchange: &Exchange) -> Result<(), Violation> {
     let (ledger, opened) = (&exchange.ledger, &exchange.accounts.opened);
     let mut incoming: BTreeMap<AccountId, u32> = BTreeMap::new();
@@ -37,7 +38,7 @@ pub(crate) fn audit_ledger(exchange: &Exchange) -> Result<(), Violation> {
     for (account, name, terms) in opened.iter() {
         let currencies = opened.balances(account).count();
         *places.entry(terms.participant).or_default() += u32::try_from(currencies.max(1)).unwrap_or(u32::MAX);
-        // Millions of names take a second, which only tests have.
+        // Looking up millions of names takes about a second, so do it only in debug builds.
         if cfg!(debug_assertions) && exchange.find_opened(&name) != Some(account) {
             return Err(Violation::Account { account });
         }

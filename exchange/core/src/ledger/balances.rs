@@ -1,4 +1,4 @@
-//! Any account by name or number, and money that enters or leaves it without a transfer.
+//! Access to both configured and opened accounts by name or id, and deposits and withdrawals.
 
 use super::FIRST_ACCOUNT;
 use crate::accounts::{Cash, Currency};
@@ -8,10 +8,10 @@ use wire::event::RejectReason;
 use wire::{AccountId, AccountName, CurrencyId};
 use zerocopy::IntoBytes;
 
-/// The account number that a name of digits stands for; `None` for any other name.
+/// Parses an all-digit name as an account id. Returns `None` for any other name.
 #[inline]
 pub(super) fn account_number(name: &AccountName) -> Option<AccountId> {
-    // Most names begin with something else.
+    // Check the first byte before parsing, because most names do not start with a digit.
     if IntoBytes::as_bytes(name)[0].is_ascii_digit() { parse_number(name.as_bytes()) } else { None }
 }
 
@@ -19,7 +19,7 @@ fn parse_number(text: &[u8]) -> Option<AccountId> {
     if !text.iter().all(u8::is_ascii_digit) {
         return None;
     }
-    // Numbers that are too large are those of no account.
+    // Clamp oversized numbers to `u32::MAX`, which matches no account.
     let number = text.iter().fold(0_u64, |sum, digit| {
         sum.saturating_mul(10).saturating_add(u64::from(digit - b'0')).min(u64::from(u32::MAX))
     });
@@ -27,7 +27,7 @@ fn parse_number(text: &[u8]) -> Option<AccountId> {
 }
 
 impl Exchange {
-    /// The account with this name. A name of digits is the number of a trading account.
+    /// Finds an account by name. An all-digit name is the id of a configured account.
     pub(crate) fn find_account(&self, name: &AccountName) -> Option<AccountId> {
         match account_number(name) {
             Some(number) => self.accounts.account(number).map(|_| number),
@@ -35,7 +35,7 @@ impl Exchange {
         }
     }
 
-    /// Open holds whose money is for an existing account.
+    /// The number of open holds that would credit this account, which must exist.
     pub(super) fn incoming_holds(&mut self, account: AccountId) -> &mut u32 {
         if account >= FIRST_ACCOUNT {
             self.accounts.opened.incoming(account)
@@ -44,13 +44,15 @@ impl Exchange {
         }
     }
 
-    /// The money of every account in every currency that it has used, and of trading accounts in all.
+    /// Iterates over all balances: every currency for configured accounts, and the currencies used so far for
+    /// opened accounts.
     pub(crate) fn all_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> + Clone {
         self.accounts.cash_balances().chain(self.accounts.opened.all_balances())
     }
 
-    /// Deposits an amount above zero, withdraws one below, and returns the new balance. Account and currency exist. `is_fees`: the
-    /// money comes from the house account `fees` or goes there, and not from outside.
+    /// Deposits a positive amount or withdraws a negative one, and returns the new balance. The account and
+    /// currency must exist. If `is_fees`, the counterparty is the house account `fees` instead of the outside
+    /// world.
     pub(crate) fn move_money_of(
         &mut self,
         account: AccountId,

@@ -1,4 +1,8 @@
-//! Every change that an operation makes to the state. Within a chain each is recorded, so that a refusal can take all of them back.
+//! The state mutations of ledger operations, and the undo log that makes linked chains atomic.
+//!
+//! Each operation in a chain must see the effects of the earlier ones, so changes are applied in place and
+//! logged. If an operation fails, the log is undone in reverse and the chain's events are discarded. A single
+//! operation validates before it mutates, and so skips the log.
 
 use super::answers::Request;
 use super::moved_accounts::Received;
@@ -15,31 +19,33 @@ use wire::{
     SessionId,
 };
 
-/// What takes a change back.
+/// An entry of the undo log, with the data needed to reverse one change.
 #[derive(Clone, Copy, Debug)]
 enum Undo {
     Cash(AccountId, CurrencyId, Cash),
-    /// The account's newest balance was added.
+    /// The account gained a balance in a new currency.
     Balance(AccountId),
     Opened(AccountName),
     HoldAdded(ParticipantId, ClOrdId, HoldKind),
     HoldRemoved(Hold, Nanos),
-    /// The terms, and whether the owner had set the status.
+    /// The account's previous terms, and whether its owner had set that status.
     Status(AccountId, AccountTerms, bool),
     Bounds((AccountId, CurrencyId), Option<Bounds>),
 }
 
-/// Memory that requests share. It is not part of the state.
+/// Buffers reused across ledger requests. Not part of the replicated state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Scratch {
-    /// A chain of several operations is being executed.
+    /// Whether a chain of several linked operations is executing, so that changes must be logged.
     pub(super) is_in_chain: bool,
     undo: Vec<Undo>,
-    /// Money of moved accounts, which is sent once the chain has succeeded.
+    /// Credits to accounts that have moved to another cluster. They are forwarded only once the chain
+    /// succeeds.
     pub(super) received: Vec<Received>,
-    /// What each operation of the chain has moved.
+    /// The amount that each operation of the current chain has moved.
     pub(super) amounts: Vec<Money>,
-    /// The attachments of an event, and those of a `TransferLegs` as an operation.
+    /// A buffer for an event's attachments. `legs` holds those of a `TransferLegs` command converted to an
+    /// operation.
     pub(super) attached: AttachmentBuffer,
     pub(super) legs: AttachmentBuffer,
 }
@@ -68,7 +74,7 @@ impl Exchange {
         }
     }
 
-    /// Takes back the changes and the events since [`Exchange::begin_chain`].
+    /// Rolls back all changes and events since [`Exchange::begin_chain`].
     pub(super) fn undo_chain(&mut self, savepoint: Savepoint, context: &mut CommandContext<'_>) {
         self.ledger.scratch.is_in_chain = false;
         self.ledger.scratch.received.clear();
@@ -91,7 +97,7 @@ impl Exchange {
         }
     }
 
-    /// Adds to the available and to the withheld money, and returns the new balance.
+    /// Adds signed deltas to an account's available and reserved amounts, and returns the new balance.
     #[inline]
     pub(super) fn change_cash(
         &mut self,
@@ -117,7 +123,7 @@ impl Exchange {
         self.open_named(name, participant)
     }
 
-    /// The hold that a request asks for.
+    /// Builds the hold record for a request, without storing it.
     pub(super) fn new_hold(
         &self,
         request: &Request<'_>,
@@ -131,7 +137,8 @@ impl Exchange {
             first,
             number: request.number - 1,
             fields: request.fingerprint,
-            // The session of a repair is not the participant's.
+            // A repair arrives on a coordinator's session, which does not belong to the hold's participant,
+            // so record no session.
             session: if request.rebook.is_some() { SessionId(0) } else { request.sender.session },
             participant: request.participant,
             id: request.id(),
@@ -145,7 +152,7 @@ impl Exchange {
         }
     }
 
-    /// Adds an open hold, whose money is withheld already.
+    /// Stores an open hold. The caller must already have reserved its money.
     pub(crate) fn add_hold(&mut self, hold: Hold, expires: Nanos) {
         self.ledger.scratch.record(Undo::HoldAdded(hold.participant, hold.id, hold.kind));
         *self.incoming_holds(hold.credit) += 1;
@@ -153,7 +160,7 @@ impl Exchange {
         self.ledger.open_hold(Hold { timer: Timer::NONE, ..hold }, expires);
     }
 
-    /// Removes an open hold, and leaves its money to the caller.
+    /// Removes an open hold. The caller must post or release its money.
     pub(crate) fn remove_hold(&mut self, at: u32) -> Hold {
         let expires = self.ledger.holds.expires(self.ledger.holds.get(at));
         let hold = self.ledger.remove_hold(at);
@@ -163,7 +170,8 @@ impl Exchange {
         hold
     }
 
-    /// Sets the status of an account of the ledger. `is_owners`: its owner may change it again.
+    /// Sets the status of a ledger account. `is_owners` marks a restriction that the owner imposed and may
+    /// therefore lift.
     pub(super) fn change_status(&mut self, account: AccountId, status: AccountStatus, is_owners: bool) {
         let terms = self.accounts.terms(account).expect("the caller has found the account");
         let set = &mut self.ledger.settings.restricted_by_owner;

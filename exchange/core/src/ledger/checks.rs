@@ -1,4 +1,5 @@
-//! Whether an account may pay or receive an amount (docs/internals/ledger.md, section 3).
+//! Checks whether an account may pay or receive an amount (docs/internals/ledger.md, section 3). The checks
+//! only read, so an operation can run all of them before it changes anything.
 
 use super::answers::{Refusal, Request, of_leg};
 use crate::exchange::Exchange;
@@ -9,14 +10,16 @@ use wire::event::RejectReason;
 use wire::keys::Scopes;
 use wire::{AccountId, AccountName, AttachmentKind, CurrencyId, Money};
 
-/// An account that may pay.
+/// A debit account that has passed the ownership and status checks.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Payer {
     pub(super) account: AccountId,
     overdraft: Overdraft,
-    /// A repair books money that has gone already.
+    /// Set for a cross-cluster repair. The money has already left, so the debit ignores the account's status
+    /// and lower bound.
     is_forced: bool,
-    /// A custodian takes the money, and cannot use the owner's credit.
+    /// Set if a custodian is debiting another participant's account. A custodian cannot use the owner's
+    /// credit limit.
     pub(super) is_foreign: bool,
 }
 
@@ -25,7 +28,8 @@ impl Exchange {
         self.accounts.currency(currency).map(|_| ()).ok_or(RejectReason::UnknownCurrency)
     }
 
-    /// The account that pays: one of the participant's, unless that is a custodian. The refusal names the cluster where it is now, if it has moved.
+    /// Finds and checks the debit account. It must belong to the requesting participant, unless that
+    /// participant is a custodian. If the account has moved, the rejection identifies its new cluster.
     pub(super) fn find_payer(&self, name: &AccountName, request: &Request<'_>) -> Result<Payer, Refusal> {
         let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
         let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
@@ -43,7 +47,8 @@ impl Exchange {
         })
     }
 
-    /// Whether a request may pay from another participant's account. Accounts that clear money or stand for clusters are their owner's alone.
+    /// Checks that a request may debit another participant's account. Even a custodian may not debit an
+    /// account with an overdraft, such as a clearing or transit account.
     #[cold]
     fn check_custody(&self, overdraft: Overdraft, request: &Request<'_>) -> Result<(), Refusal> {
         let is_plain = !matches!(request.operation.action, Action::Remit(_)) && request.rebook.is_none();
@@ -57,14 +62,15 @@ impl Exchange {
         }
     }
 
-    /// The account that receives a transfer.
+    /// Finds and checks the credit account of a transfer.
     pub(super) fn find_payee(&self, name: &AccountName, request: &Request<'_>) -> Result<AccountId, Refusal> {
         let (account, terms) = self.find_receiver(name, request)?;
         if terms.participant != request.participant && !request.sender.scopes.includes(Scopes::WITHDRAW) {
             return Err(RefusalDetail::KeyNotPermitted.into());
         }
         if terms.overdraft == Overdraft::Allowed && self.is_transit_account(account) {
-            // Its owner also credits what clients of other clusters send.
+            // Only the owner may pay into a transit account. The owner also relays credits from other
+            // clusters' clients, so exclude those too.
             let is_for_client = request.operation.attachments.get(AttachmentKind::Partner).is_some();
             if terms.participant != request.participant || is_for_client {
                 return Err(RefusalDetail::TransitAccount.into());
@@ -73,7 +79,7 @@ impl Exchange {
         Ok(account)
     }
 
-    /// An account whose status lets it receive.
+    /// Finds an account and checks that its status allows credits.
     pub(super) fn find_receiver(
         &self,
         name: &AccountName,
@@ -83,7 +89,7 @@ impl Exchange {
         let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
         let receives = match terms.status {
             AccountStatus::Open => true,
-            // If it has moved, money must be able to follow it.
+            // A moved account accepts money only if it can be forwarded to the account's new cluster.
             AccountStatus::ReceiveOnly => {
                 self.ledger.moved.get(&account).is_none_or(|via| self.takes_for_cluster(*via))
             }
@@ -96,7 +102,8 @@ impl Exchange {
         }
     }
 
-    /// The amount that the account can pay of an amount above zero.
+    /// Checks a positive `amount` against the payer's available balance and lower bound. Returns the amount
+    /// to debit, which `UpToAvailable` may reduce.
     pub(super) fn payable(
         &self,
         payer: Payer,
@@ -121,7 +128,8 @@ impl Exchange {
         }
     }
 
-    /// Holds for the account count, since their posts are never refused.
+    /// Checks that a credit keeps the balance within its upper bound. Incoming holds count too, because
+    /// posting a hold is never rejected for exceeding the bound.
     pub(super) fn check_upper_bound(
         &self,
         account: AccountId,
@@ -143,7 +151,7 @@ impl Exchange {
         if is_within || request.rebook.is_some() { Ok(()) } else { Err(RefusalDetail::UpperBound) }
     }
 
-    /// Whether there is room for the first money of these accounts in a currency.
+    /// Checks that each account has a balance slot for this currency, or can get one.
     #[inline]
     pub(super) fn check_places(&self, accounts: &[AccountId], currency: CurrencyId) -> Result<(), Refusal> {
         for (at, account) in accounts.iter().enumerate() {

@@ -1,23 +1,25 @@
-//! A hash table with numbers as values that grows by one bucket at a time (linear hashing), so that no command waits for it.
+//! A hash index from keys to record numbers. It grows one bucket at a time (linear hashing), so no command
+//! waits for a full rehash.
 
 use super::growing_list::GrowingList;
 
-/// Entries of a bucket.
+/// The number of entries that fit in a bucket.
 const SLOTS: usize = 10;
-/// Entries per bucket on average, above which the table grows.
+/// The table grows when it would exceed this average number of entries per bucket.
 const LOAD: usize = 5;
-/// No bucket; more than there are.
+/// The null bucket link, larger than any real bucket index.
 const NONE: u32 = (1 << NEXT_BITS) - 1;
 const NEXT_BITS: u32 = 28;
 
-/// One cache line. Its entries come first, then empty slots.
+/// A bucket fills one cache line. Occupied slots come first, then empty ones.
 #[derive(Clone, Copy, Debug)]
 #[repr(C, align(64))]
 struct Bucket {
     numbers: [u32; SLOTS],
     /// High bits of the hashes; 0 for an empty slot.
     tags: [u16; SLOTS],
-    /// The overflow bucket that continues this one, which is full then; and in the high bits the slot behind the one that was filled last.
+    /// The low `NEXT_BITS` bits link to the next overflow bucket, which exists only if this bucket is full.
+    /// The high bits hold the slot after the most recently filled one.
     link: u32,
 }
 
@@ -40,8 +42,9 @@ impl Bucket {
         self.tags.iter().map(|tag| usize::from(*tag != 0)).sum()
     }
 
-    /// A slot that is empty or whose number is gone. Numbers go in the order in which they came, so the slot behind the last one is nearly
-    /// always free. Without gone ones it is the first empty slot.
+    /// Finds a slot that is empty or holds an evicted record. Eviction is FIFO, so the slot after the most
+    /// recently filled one is nearly always free, and is tried first. Without evictions, that is the first
+    /// empty slot.
     #[inline]
     fn vacancy(&self, is_gone: impl Fn(u32) -> bool) -> Option<usize> {
         let is_vacant = |at: usize| self.tags[at] == 0 || is_gone(self.numbers[at]);
@@ -58,7 +61,7 @@ impl Bucket {
         Some(())
     }
 
-    /// The slots with this tag, one bit for each. Without branches, which a processor could not predict.
+    /// A bitmask of the slots with this tag. It is computed without branches, which would be unpredictable.
     #[inline]
     fn matches(&self, tag: u16) -> u32 {
         memory::matching_tags(&self.tags, tag)
@@ -68,25 +71,25 @@ impl Bucket {
 /// Where a bucket is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BucketId {
-    /// In the table.
+    /// An index into the primary buckets, `homes`.
     Home(usize),
-    /// Among those that continue full ones.
+    /// An index into the overflow buckets, which extend full buckets.
     Overflow(u32),
 }
 
-/// The table. The caller keeps and compares the keys.
+/// Maps hashes to record numbers. The caller stores and compares the keys.
 #[derive(Clone, Debug)]
 pub(crate) struct GrowingIndex {
     homes: GrowingList<Bucket>,
     overflows: GrowingList<Bucket>,
-    /// The first unused overflow bucket; the others follow it.
+    /// The head of the free list of overflow buckets.
     vacant: u32,
     len: usize,
-    /// Reused for the numbers and tags of a bucket that is emptied.
+    /// A reusable buffer for the entries of a bucket that is being split or compacted.
     moving: Vec<(u32, u16)>,
 }
 
-/// Odd, so that it is never that of an empty slot.
+/// The 16-bit tag of a hash. The low bit is always set, because tag 0 marks an empty slot.
 #[inline]
 fn tag(hash: u64) -> u16 {
     (hash >> 48) as u16 | 1
@@ -103,7 +106,8 @@ impl GrowingIndex {
         }
     }
 
-    /// The bucket of a hash, once there is one. The first buckets are split already, and need one bit more than the others.
+    /// The home bucket of a hash. The table must have at least one bucket. Buckets already split in this
+    /// round use one more hash bit than the others.
     #[inline]
     fn home(&self, hash: u64) -> usize {
         let buckets = self.homes.len();
@@ -128,7 +132,7 @@ impl GrowingIndex {
         }
     }
 
-    /// Starts to load what [`GrowingIndex::find`] will read.
+    /// Prefetches the bucket that [`GrowingIndex::find`] will read.
     #[inline]
     pub(crate) fn prefetch(&self, hash: u64) {
         if !self.homes.is_empty() {
@@ -136,7 +140,7 @@ impl GrowingIndex {
         }
     }
 
-    /// The number with this hash that `same` confirms.
+    /// Finds the record number with this hash for which the key comparison `same` returns true.
     #[inline]
     pub(crate) fn find(&self, hash: u64, same: impl Fn(u32) -> bool) -> Option<u32> {
         if self.len == 0 {
@@ -160,7 +164,8 @@ impl GrowingIndex {
         }
     }
 
-    /// Adds a number that [`GrowingIndex::find`] did not find. `hash_of` gives the hashes of those in the table.
+    /// Adds a record number that [`GrowingIndex::find`] did not find. `hash_of` recomputes the hashes of
+    /// existing entries when a bucket is split.
     pub(crate) fn insert(&mut self, hash: u64, number: u32, hash_of: impl Fn(u32) -> u64) {
         if self.len >= self.homes.len() * LOAD {
             self.grow(|_| false, hash_of);
@@ -169,8 +174,8 @@ impl GrowingIndex {
         self.len += 1;
     }
 
-    /// Like [`GrowingIndex::insert`], in a table from which nothing is removed: numbers that are gone give way to others. `present`: how
-    /// many are not gone.
+    /// Like [`GrowingIndex::insert`], for a table that uses lazy deletion instead of `remove`: entries for
+    /// which `is_gone` returns true may be overwritten. `present` is the number of live entries.
     pub(crate) fn replace_gone(
         &mut self,
         hash: u64,
@@ -206,7 +211,7 @@ impl GrowingIndex {
         }
     }
 
-    /// Adds a bucket. It gets its part of the entries of the bucket that is split for it.
+    /// Adds one bucket, and splits the entries of an existing bucket between the two.
     #[inline(never)]
     fn grow(&mut self, is_gone: impl Fn(u32) -> bool, hash_of: impl Fn(u32) -> u64) {
         let added = self.homes.len();
@@ -219,7 +224,8 @@ impl GrowingIndex {
         self.moving = moving;
     }
 
-    /// The numbers whose hashes the table needs when it grows next, if it does so at this many entries.
+    /// For prefetching: the record numbers that the next bucket split will rehash. Empty unless that split
+    /// happens at exactly `present` entries.
     #[inline]
     pub(crate) fn next_to_move(&self, present: usize) -> &[u32] {
         let buckets = self.homes.len();
@@ -228,7 +234,7 @@ impl GrowingIndex {
         &bucket.numbers[..bucket.len()]
     }
 
-    /// Frees the overflow buckets that a bucket no longer needs, since numbers are gone.
+    /// Compacts a bucket by dropping evicted entries, and frees the overflow buckets that it no longer needs.
     #[cold]
     fn shorten(&mut self, home: usize, is_gone: impl Fn(u32) -> bool) {
         let mut moving = self.empty(home);
@@ -238,7 +244,7 @@ impl GrowingIndex {
         self.moving = moving;
     }
 
-    /// Empties a bucket, frees those that continue it, and returns the numbers and tags.
+    /// Empties a bucket, frees its overflow buckets, and returns all their record numbers and tags.
     fn empty(&mut self, home: usize) -> Vec<(u32, u16)> {
         let mut moving = std::mem::take(&mut self.moving);
         let mut id = BucketId::Home(home);
@@ -322,7 +328,7 @@ mod tests {
     use rand::{Rng, SeedableRng};
     use std::collections::BTreeSet;
 
-    /// Every seventh number collides with its neighbours.
+    /// All multiples of seven share one hash, to force collisions.
     fn hash(number: u32) -> u64 {
         let number = if number.is_multiple_of(7) { 3 } else { u64::from(number) };
         number.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ number << 50

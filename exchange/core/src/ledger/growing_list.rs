@@ -3,11 +3,11 @@
 use memory::{ReservedVec, prefetch};
 use std::ops::{Deref, DerefMut};
 
-/// Address space of a list, in bytes.
+/// The virtual address space reserved for each list, in bytes.
 const RESERVED: usize = 8 << 30;
 
-/// A list in address space for the most elements that a ledger may have. Adding an element copies none; the kernel provides the pages when
-/// they are first used.
+/// A vector that reserves enough address space for the largest possible ledger, so pushing never copies
+/// elements. The kernel allocates physical pages on first use.
 #[derive(Debug)]
 pub(crate) struct GrowingList<T>(ReservedVec<T>);
 
@@ -25,7 +25,7 @@ impl<T> GrowingList<T> {
         self.0.pop()
     }
 
-    /// Starts to load an element. `at` may be any number.
+    /// Prefetches an element. `at` may be out of bounds.
     #[inline]
     pub(crate) fn prefetch(&self, at: usize) {
         prefetch(&self.0, at);

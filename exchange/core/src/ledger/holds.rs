@@ -1,4 +1,4 @@
-//! The open holds, found by the participant's id, and when they expire.
+//! The store of open holds, indexed by participant and hold id, with a heap of their expiry times.
 
 use super::growing_index::GrowingIndex;
 use super::growing_list::GrowingList;
@@ -9,26 +9,27 @@ use crate::limits::MAX_NAMES;
 use wire::batch::{ActionKind, Label};
 use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, OrderId, ParticipantId, Rules, Seq, SessionId};
 
-/// Who ends a hold.
+/// The kind of a hold, which determines who may post or void it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HoldKind {
-    /// The participant that has asked for it, or its timeout.
+    /// An ordinary hold. The participant that placed it posts or voids it, or it times out.
     Transfer,
-    /// The participant that owns the account which receives the money: it is for another cluster.
+    /// A cross-cluster transfer in flight. Only the owner of the credited transit account may post or void
+    /// it.
     Sent,
 }
 
-/// An open hold. Its expiry is in the heap.
+/// An open hold. Its expiry time is stored in the expiry heap, at position `timer`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Hold {
     pub(crate) amount: Money,
-    /// The number of the request.
+    /// The sequence number of the command that placed the hold.
     pub(crate) first: Seq,
-    /// The operations before it in its batch.
+    /// The 0-based position of the hold's operation in its batch.
     pub(crate) number: u8,
     /// A hash of the request's fields.
     pub(crate) fields: u64,
-    /// The session that sent it.
+    /// The session that placed the hold; 0 for forwarded money and repairs.
     pub(crate) session: SessionId,
     pub(crate) participant: ParticipantId,
     pub(crate) id: ClOrdId,
@@ -38,17 +39,19 @@ pub(crate) struct Hold {
     pub(crate) timer: Timer,
     pub(crate) kind: HoldKind,
     pub(crate) label: Label,
-    /// It counts for the upper bound of the account that receives.
+    /// Whether the credited balance had bounds when the hold was placed. Before rules version 7, only such
+    /// holds count towards the upper bound.
     pub(crate) is_bounded: bool,
 }
 
 impl Hold {
-    /// With the code and reference of its request, if the rules keep them.
+    /// Returns the hold with its request's code and reference, which are stored since rules version 6.
     pub(super) fn labelled(self, label: Label, rules: Rules) -> Self {
         if rules.has_ledger_batches() { Self { label, ..self } } else { self }
     }
 
-    /// Its id stays used while it is open.
+    /// The hold's idempotency record. An open hold keeps its key in use even after the key has been evicted
+    /// from the recent ids.
     pub(super) fn used_id(&self) -> UsedId {
         let Self { amount, first, fields, participant, id, .. } = *self;
         let kind = match self.kind {
@@ -60,10 +63,10 @@ impl Hold {
     }
 }
 
-/// All open holds, by their place in memory.
+/// A slab of all open holds, addressed by slot index.
 #[derive(Clone, Debug)]
 pub(crate) struct Holds {
-    /// `None` for a vacant place.
+    /// The slots; `None` marks a free one.
     holds: GrowingList<Option<Hold>>,
     vacant: Vec<u32>,
     index: GrowingIndex,
@@ -114,7 +117,7 @@ impl Holds {
         self.expiries.get(hold.timer).map_or(Nanos(0), |expiry| expiry.at)
     }
 
-    /// The hold that expires next, if that is due.
+    /// The slot of the earliest-expiring hold, if it has expired by `now`.
     pub(crate) fn due(&self, now: Nanos) -> Option<u32> {
         self.expiries.next().filter(|next| next.at <= now).map(|next| next.slot)
     }
@@ -156,12 +159,12 @@ impl Holds {
         hold
     }
 
-    /// In no particular order.
+    /// Iterates over the open holds in no particular order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Hold> + Clone {
         self.holds.iter().flatten()
     }
 
-    /// Number of holds that expire.
+    /// The number of holds that have a timeout.
     pub(super) fn timed(&self) -> usize {
         self.expiries.iter().count()
     }

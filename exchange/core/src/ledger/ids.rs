@@ -1,5 +1,8 @@
-//! The ids that participants have used for requests to the ledger, with the outcome of each. The latest ones are kept; each new one takes the
-//! place of the oldest.
+//! The ledger's idempotency keys: the ids of recent requests, each with its outcome.
+//!
+//! The keys form a bounded FIFO queue with a hash index. Once the queue is full, each new key evicts the
+//! oldest. A watermark records the latest command whose key was evicted, so the engine knows which range it
+//! must leave to the gateway's on-disk index.
 
 use super::growing_index::GrowingIndex;
 use crate::block_queue::BlockQueue;
@@ -9,35 +12,37 @@ use wire::event::RejectReason;
 use wire::{ClOrdId, Money, ParticipantId, Seq};
 use zerocopy::TryFromBytes;
 
-/// How many ids ahead those that will be forgotten are loaded.
+/// The prefetch distance for eviction, in entries from the front of the queue.
 const PREFETCHED_IDS: usize = 16;
 
-/// So many requests before the index grows, the ids that it moves are loaded.
+/// How many requests in advance to prefetch the records that the index's next growth step will rehash.
 const GROWTH_NOTICE: usize = 4;
 
 /// How a request ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It was executed.
+    /// The request was executed.
     Executed,
-    /// It was refused, for good.
+    /// The request was rejected, and a retry gets the same rejection.
     Refused {
         reason: RejectReason,
-        /// The leg that was refused, from 1; 0 for the whole request.
+        /// The rejected leg, counted from 1; 0 if the rejection concerns the whole request.
         leg: u8,
         detail: Option<RefusalDetail>,
     },
 }
 
-/// One used id.
+/// An idempotency key, with the outcome of the request that first used it.
 #[derive(Clone, Copy, Debug)]
 #[repr(align(64))]
 pub(crate) struct UsedId {
-    /// The amount that was moved or withheld. If the account that pays had moved: the number of the account that stands for its cluster.
+    /// The amount transferred or reserved. If the request was rejected because the debit account had moved to
+    /// another cluster, this holds the id of that cluster's transit account instead.
     pub(crate) amount: Money,
-    /// The number of the request.
+    /// The sequence number of the command that first used the key.
     pub(crate) first: Seq,
-    /// A hash of the request's fields.
+    /// A hash of the request's fields, which distinguishes a retry from a different request with the same
+    /// key.
     pub(crate) fields: u64,
     pub(crate) participant: ParticipantId,
     pub(crate) id: ClOrdId,
@@ -48,7 +53,7 @@ pub(crate) struct UsedId {
 const _: () = assert!(size_of::<UsedId>() == 64);
 
 impl UsedId {
-    /// `None` if a field is invalid.
+    /// Converts a record from a gateway's on-disk index. Returns `None` if a field is invalid.
     pub(super) fn recalled(&RecalledId { participant, id, first, answer }: &RecalledId) -> Option<Self> {
         let FirstAnswer { fingerprint: fields, amount, kind, reason, leg, detail } = answer;
         let (amount, outcome) = if reason == 0 {
@@ -64,16 +69,18 @@ impl UsedId {
     }
 }
 
-/// The ids, found by a hash. An entry of the index is the number of the request, counted from the first one that the engine remembered, in 32
-/// bits. The entries of forgotten ids stay there until others take their places.
+/// A FIFO queue of idempotency keys with a hash index. Each index entry is the key's insertion count,
+/// wrapping at 32 bits. Eviction does not touch the index: stale entries remain until new ones overwrite
+/// them.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestIds {
     ids: BlockQueue<UsedId>,
-    /// The entry of the oldest.
+    /// The insertion count of the oldest key in the queue.
     oldest: u32,
     limit: usize,
     index: GrowingIndex,
-    /// The number of the last request whose id is forgotten; 0 if none is.
+    /// The eviction watermark: the sequence number of the latest command whose key was evicted; 0 if none
+    /// was.
     pub(crate) forgotten: Seq,
 }
 
@@ -88,7 +95,7 @@ impl RequestIds {
         }
     }
 
-    /// Raises the number of ids that are remembered.
+    /// Raises the number of keys that are retained.
     pub(super) fn raise(&mut self, limit: u32) {
         self.limit = limit as usize;
     }
@@ -101,12 +108,12 @@ impl RequestIds {
         self.len() == 0
     }
 
-    /// Whether the next id takes the place of the oldest.
+    /// Whether the next insertion will evict the oldest key.
     pub(crate) fn is_full(&self) -> bool {
         self.len() == self.limit
     }
 
-    /// `None` if it is forgotten.
+    /// Resolves an index entry. Returns `None` if its key has been evicted.
     fn get(&self, entry: u32) -> Option<&UsedId> {
         let behind = entry.wrapping_sub(self.oldest) as usize;
         if behind < self.len() { self.ids.get(behind) } else { None }
@@ -120,13 +127,14 @@ impl RequestIds {
         self.index.find(hash, same).and_then(|entry| self.get(entry))
     }
 
-    /// Adds an id that [`RequestIds::find`] did not find, and forgets the oldest one if there are as many as the limit.
+    /// Adds a key that [`RequestIds::find`] did not find, evicting the oldest key if the queue is full.
     #[inline(always)]
     pub(super) fn insert(&mut self, hash: u64, used: UsedId, hash_of: impl Fn(&UsedId) -> u64) {
         if self.is_full()
             && let Some(UsedId { first, .. }) = self.ids.pop_front()
         {
-            // A recalled id is older than its neighbours.
+            // A key recalled from a gateway is older than its neighbours in the queue, and must not move the
+            // watermark back.
             self.forgotten = self.forgotten.max(first);
             self.oldest = self.oldest.wrapping_add(1);
             if let Some(soon) = self.ids.get(PREFETCHED_IDS) {
@@ -143,7 +151,8 @@ impl RequestIds {
             |entry| entry.wrapping_sub(oldest) >= len,
             |entry| ids.get(entry.wrapping_sub(oldest) as usize).map_or(0, &hash_of),
         );
-        // They lie all over the memory, and have a few requests' time to arrive.
+        // Prefetch the records that the growing index will rehash a few requests from now. They are
+        // scattered, so each would otherwise miss the cache.
         for entry in self.index.next_to_move(len as usize + GROWTH_NOTICE).iter().filter(|_| !self.is_full())
         {
             self.get(*entry).into_iter().for_each(|used| prefetch(std::slice::from_ref(used), 0));

@@ -1,4 +1,8 @@
-//! Transit accounts, and what this cluster relies on in the logs of others (docs/internals/ledger.md, section 9).
+//! Links to other clusters (docs/internals/ledger.md, section 9).
+//!
+//! A transit account represents another cluster. Its *link* records that cluster's history id and the last
+//! event there that this cluster's books depend on. A cluster that is restored continues under a new history
+//! id. Cross-cluster operations that do not match the link are rejected, so lost history cannot go unnoticed.
 
 use super::answers::{Refusal, Request};
 use crate::exchange::{CommandContext, Exchange};
@@ -7,7 +11,8 @@ use wire::event::RejectReason;
 use wire::{AccountId, AccountName, Chain, ParticipantId};
 
 impl Exchange {
-    /// A sequencer has started, or rules were activated: what follows may differ from what followed here once before.
+    /// Starts a new history id at an epoch start or a rules activation. If the cluster was restored, the log
+    /// from here on may differ from the one that other clusters saw.
     pub(crate) fn begin_history(&mut self, chain: Chain) {
         if self.rules.has_ledger_batches() {
             self.ledger.settings.history = HistoryId { chain: chain.0 };
@@ -18,7 +23,9 @@ impl Exchange {
         self.rules.protects_transit_accounts() && self.ledger.settings.transit.contains_key(&account)
     }
 
-    /// Whether the name is kept for coordinators. A cluster without any leaves it to the first that asks, which is how they begin.
+    /// Whether this is a transit account name that only coordinators may open, and `participant` is not one.
+    /// While a cluster has no coordinator, anyone may open such a name, which is how the first coordinator is
+    /// set up.
     pub(crate) fn is_reserved_name(&self, name: &AccountName, participant: ParticipantId) -> bool {
         let settings = &self.ledger.settings;
         let appointed = settings.rights.iter().filter(|(_, rights)| rights.has(LedgerRights::COORDINATE));
@@ -30,7 +37,7 @@ impl Exchange {
             && name.cluster().is_some()
     }
 
-    /// A transit account of the sender, and its link.
+    /// Finds a transit account that the sender owns, and returns it with its link state.
     fn find_link(
         &self,
         via: &AccountName,
@@ -44,7 +51,8 @@ impl Exchange {
         Ok((account, settings.links.get(&account).copied().unwrap_or_default()))
     }
 
-    /// Whether the operation depends on the history to which this cluster is linked, or belongs to the running repair.
+    /// Checks that a cross-cluster operation is based on the linked history of the other cluster, or belongs
+    /// to the repair in progress.
     pub(super) fn check_partner(&self, request: &Request<'_>) -> Result<(), Refusal> {
         let partner = request.operation.attachments.value::<Partner>();
         let is_repair = partner.is_some_and(|partner| partner.relies_on.is_in_repair());
@@ -53,7 +61,8 @@ impl Exchange {
         }
         let Some(Partner { via, relies_on, .. }) = partner else { return Ok(()) };
         let (_, link) = self.find_link(&via, request)?;
-        // A repair decides by what it has read here, which a restored cluster may not have.
+        // A repair step is based on what the coordinator read from this cluster, so it must match our own
+        // history. A restore could have lost that data.
         let history = if is_repair { self.ledger.settings.history } else { link.history };
         if relies_on.repair != link.repair || relies_on.history != history || history == HistoryId::default()
         {
@@ -65,7 +74,8 @@ impl Exchange {
             .ok_or(RejectReason::UnknownParticipant.into())
     }
 
-    /// An operation that has passed [`Exchange::check_partner`] has used its id.
+    /// Advances the link to the remote event that an operation depends on. Called once the operation has
+    /// passed [`Exchange::check_partner`] and consumed its idempotency key.
     pub(super) fn rely_on(&mut self, &Partner { via, relies_on, .. }: &Partner) {
         let link = self.find_account(&via).and_then(|via| self.ledger.settings.links.get_mut(&via));
         if let Some(link) = link.filter(|link| !link.is_in_repair()) {
@@ -80,7 +90,8 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Result<(), Refusal> {
         let (account, link) = self.find_link(&via, request)?;
-        // While transfers run the event rises, and a repair could never stop them.
+        // To start a repair, compare only the repair number. Live transfers keep advancing `link.event`, so a
+        // full compare-and-swap might never succeed.
         let is_expected = if next.is_in_repair() { link.repair == expected.repair } else { link == expected };
         if !is_expected {
             return Err(RefusalDetail::LinkChanged.into());

@@ -1,8 +1,9 @@
-//! Prefetching for requests to the ledger; see [`crate::lookahead`]. An announced request loads the index entries of its id and its accounts,
-//! then the accounts. When it is executed, it finds them there without the index.
+//! Prefetching for ledger requests; see [`crate::lookahead`]. An upcoming request passes through two stages:
+//! the first prefetches the index buckets for its id and account names, and the second prefetches the
+//! accounts. Execution then finds the accounts without an index lookup.
 //!
-//! A prefetch outside of the TLB keeps the processor busy until the address is translated, and ledgers are larger than that. Several at a time
-//! wait together, so requests take these steps in groups.
+//! A ledger is larger than the TLB covers, and a prefetch that misses the TLB stalls the CPU until the
+//! address is translated. Requests therefore advance in groups, so that these stalls overlap.
 
 use super::Ledger;
 use super::accounts::{LedgerAccounts, NO_ACCOUNT};
@@ -15,19 +16,20 @@ use wire::batch::{Action, MAX_OPERATIONS, Operation, Transfer};
 use wire::command::MAX_LEGS;
 use wire::{AccountId, AccountName, ClOrdId, Command, ParticipantId, Seq};
 
-/// How many requests take a step together. A request takes two steps between its announcement and its turn.
+/// The number of requests that advance a prefetch stage together. Both stages must fit between a request's
+/// announcement and its execution.
 const GROUP: u64 = LOOKAHEAD as u64 / 3;
 
-/// An announced request.
+/// The prefetch state of a request that will execute soon.
 #[derive(Clone, Copy, Debug)]
 struct Upcoming {
     seq: u64,
     id_hash: u64,
-    /// How many accounts it names.
+    /// The number of opened accounts that the request refers to.
     count: usize,
-    /// The hashes of their names.
+    /// The hashes of the account names.
     hashes: [u64; MAX_LEGS],
-    /// Their probable positions.
+    /// The probable indexes of the accounts, not yet confirmed by name.
     accounts: [u32; MAX_LEGS],
 }
 
@@ -36,15 +38,16 @@ impl Upcoming {
         Self { seq: 0, id_hash: 0, count: 0, hashes: [0; MAX_LEGS], accounts: [NO_ACCOUNT; MAX_LEGS] };
 }
 
-/// The last announced requests, by number.
+/// A ring of recently announced requests, indexed by sequence number.
 #[derive(Clone, Debug)]
 pub(super) struct Lookahead {
     upcoming: [Upcoming; REMEMBERED],
-    /// The last request that was announced, the last one whose index entries are loaded, and the last one whose accounts are.
+    /// The pipeline's cursors, as sequence numbers: the last request `announced`, the last whose index
+    /// buckets were prefetched (`indexed`), and the last whose accounts were (`found`).
     announced: u64,
     indexed: u64,
     found: u64,
-    /// The number of the request that is executed.
+    /// The sequence number of the request now executing.
     now: u64,
 }
 
@@ -55,7 +58,7 @@ impl Default for Lookahead {
 }
 
 impl Ledger {
-    /// Notes a request whose turn comes soon. `participant`: that of its session.
+    /// Queues an upcoming request for prefetching. `participant` is the participant of the request's session.
     #[inline(never)]
     pub(crate) fn announce(
         &mut self,
@@ -105,11 +108,12 @@ impl Ledger {
         }
     }
 
-    /// Lets the announced requests take their next steps.
+    /// Advances each announced request by one prefetch stage.
     fn prefetch_group(&mut self, accounts: &LedgerAccounts) {
         let Self { lookahead, ids, .. } = self;
         let Lookahead { upcoming, announced, indexed, found, .. } = lookahead;
-        // Other commands may have come in between, and after a new epoch the same numbers again.
+        // Clamp the range to the lookahead window. Other commands may have left a gap, and sequence numbers
+        // can repeat after an epoch change.
         let first = |after: u64, last: u64| after.clamp(last.saturating_sub(LOOKAHEAD as u64), last) + 1;
         for seq in first(*found, *indexed)..=*indexed {
             let upcoming = &mut upcoming[seq as usize % REMEMBERED];
@@ -136,7 +140,7 @@ impl Ledger {
         *indexed = *announced;
     }
 
-    /// Lets the operations of a batch take both steps, all at once.
+    /// Runs both prefetch stages for all operations of a batch, and records the results in `found`.
     pub(super) fn prefetch_batch(
         &self,
         accounts: &LedgerAccounts,
@@ -165,7 +169,8 @@ impl Ledger {
         }
     }
 
-    /// The same for a transfer that is a command of its own.
+    /// Computes the id hash and probable account indexes for a single transfer command, reusing the
+    /// prefetched indexes if they match.
     #[inline]
     pub(super) fn find_transfer(
         &self,
@@ -182,14 +187,14 @@ impl Ledger {
         Found { id_hash: self.hash_id(participant, &transfer.id), accounts }
     }
 
-    /// The next accounts are those of this request.
+    /// Selects the request whose prefetch results the following account lookups use.
     #[inline]
     pub(super) fn begin_request(&mut self, Seq(seq): Seq) {
         self.lookahead.now = seq;
     }
 
-    /// The account with this name, if the request that is executed has found it in advance. Names are unique, so it is the right one even if
-    /// another request was announced under this number.
+    /// Looks for the named account among those prefetched for the current request. Names are unique, so a
+    /// match is correct even if a different request was announced under this sequence number.
     #[inline]
     pub(super) fn find_announced(&self, accounts: &LedgerAccounts, name: &AccountName) -> Option<AccountId> {
         let Lookahead { upcoming, now, .. } = &self.lookahead;

@@ -1,22 +1,25 @@
-//! The ledger (docs/internals/ledger.md): accounts that clients open, transfers between them and the trading accounts, and holds.
+//! The ledger (docs/internals/ledger.md): accounts that clients open, holds, and transfers among opened and
+//! configured accounts.
 //!
-//! All balances are reached through [`crate::accounts`]. Numbers below [`FIRST_ACCOUNT`] are those of the configuration's accounts.
+//! Every request has an id that serves as its idempotency key, and linked requests succeed or fail together.
+//! The ledger and the matcher share the balances in [`crate::accounts`], so money that an order has reserved
+//! cannot also be transferred. Account ids below [`FIRST_ACCOUNT`] belong to configured accounts.
 //!
-//! | file | |
+//! | file | contents |
 //! |---|---|
-//! | `requests`, `answers` | what clients ask for: chains that are executed once for their ids; the events that answer them |
-//! | `transfers`, `checks` | accounts, transfers and holds; who may pay and receive |
-//! | `changes` | every change of the state, and how a chain takes it back |
-//! | `settings` | bounds, and what else an owner sets |
-//! | `links` | transit accounts, and the positions of other clusters |
-//! | `sent_money` | requests about money for other clusters |
-//! | `moved_accounts` | accounts that have moved to another cluster, and the money that follows them |
-//! | `balances` | any account by name or number; deposits and withdrawals |
+//! | `requests`, `answers` | atomic, idempotent execution of requests; response events |
+//! | `transfers`, `checks` | opening accounts, transfers and holds; who may pay and receive |
+//! | `changes` | state mutations, and the undo log for linked operations |
+//! | `settings` | balance bounds and other settings of an account's owner |
+//! | `links` | transit accounts, and the log positions of other clusters |
+//! | `sent_money` | cross-cluster transfers |
+//! | `moved_accounts` | accounts that moved to another cluster, and the forwarding of their money |
+//! | `balances` | account lookup by name or id; deposits and withdrawals |
 //! | `own_keys` | API keys that a customer creates and revokes |
-//! | `accounts`, `holds`, `ids` | the stores: opened accounts, open holds, used ids |
+//! | `accounts`, `holds`, `ids` | the stores: opened accounts, open holds, idempotency keys |
 //! | `growing_index`, `growing_list` | a hash table and a list that grow without a pause |
-//! | `shares` | how much of a store one participant may use |
-//! | `operators`, `lookahead`, `audit` | what operators do; prefetching; the invariants |
+//! | `shares` | each participant's quota of a store's capacity |
+//! | `operators`, `lookahead`, `audit` | operator commands; prefetching; invariant checks |
 
 mod accounts;
 mod answers;
@@ -56,12 +59,13 @@ use std::collections::BTreeMap;
 use wire::{AccountId, AccountName, ClOrdId, Nanos, ParticipantId, Seq};
 use zerocopy::IntoBytes;
 
-/// The number of the first account that a client opens. The configuration's accounts are below it at every limit.
+/// The id of the first account that a client opens. Configured accounts have lower ids, however far their
+/// limit is raised.
 pub(crate) const FIRST_ACCOUNT: AccountId = AccountId(MAX_ACCOUNTS);
 
-/// Places for accounts, for each of [`Limits::names`].
+/// The ledger has this many account slots per unit of [`Limits::names`].
 const PLACES_PER_NAME: u32 = 16;
-/// The most places.
+/// The maximum number of account slots.
 const MOST_PLACES: u32 = 1 << 27;
 
 /// The names of the house accounts.
@@ -72,14 +76,14 @@ const HOUSE_ACCOUNTS: [&[u8]; 2] = [b"bank", b"fees"];
 pub(crate) struct Ledger {
     pub(crate) holds: Holds,
     pub(crate) ids: RequestIds,
-    /// Accounts that have moved, with the account that stands for their cluster here.
+    /// Maps each account that moved to another cluster to that cluster's transit account.
     pub(crate) moved: BTreeMap<AccountId, AccountId>,
     pub(crate) settings: Settings,
     pub(crate) strings: strings::Strings,
-    /// Mixed into every hash, so that clients cannot choose names and ids that collide. It decides where an entry lies in memory, and is
-    /// not part of the state.
+    /// Mixed into every hash, so that clients cannot craft colliding names or ids. It affects only the memory
+    /// layout, and is not part of the replicated state.
     pub(crate) seed: u64,
-    /// Not part of the state.
+    /// Tracks prefetching for upcoming requests. Not part of the replicated state.
     lookahead: Lookahead,
     scratch: changes::Scratch,
 }
@@ -99,7 +103,7 @@ impl Ledger {
         }
     }
 
-    /// Raises the limits of the exchange to these.
+    /// Raises the ledger's capacities to match `limits`.
     pub(crate) fn raise(&mut self, limits: &Limits) {
         self.holds.raise(limits.participants, limits.names);
         self.ids.raise(limits.names);
@@ -113,14 +117,15 @@ impl Ledger {
         hash_id(self.seed, participant, id)
     }
 
-    /// What an id was used for, as far as the engine remembers it.
+    /// Looks up an idempotency key among the recent requests and the open holds. Evicted keys are not found.
     pub(crate) fn find_id(&self, participant: ParticipantId, id: &ClOrdId) -> Option<UsedId> {
         let hash = self.hash_id(participant, id);
         let remembered = self.ids.find(hash, participant, id).copied();
         remembered.or_else(|| self.holds.find(hash, participant, id).map(|at| self.holds.get(at).used_id()))
     }
 
-    /// Remembers forgotten ids again. What comes after the forgotten ones, the engine knows better than a gateway.
+    /// Reinserts evicted idempotency keys that a gateway found in its on-disk index. Keys outside the evicted
+    /// range are ignored, because the engine's own table is authoritative there.
     pub(crate) fn recall(&mut self, ids: &[wire::batch::RecalledId]) {
         for used in ids.iter().filter_map(UsedId::recalled) {
             let is_forgotten = (Seq(1)..=self.ids.forgotten).contains(&used.first);
@@ -130,7 +135,7 @@ impl Ledger {
         }
     }
 
-    /// Remembers what an id was used for.
+    /// Records an idempotency key with the outcome of its request.
     pub(crate) fn use_id(&mut self, used: UsedId) {
         self.use_hashed_id(self.hash_id(used.participant, &used.id), used);
     }
@@ -153,7 +158,7 @@ impl Ledger {
         self.holds.open(hash, hold, expires, |hold| self::hash_id(seed, hold.participant, &hold.id));
     }
 
-    /// A participant's open hold of this kind whose time is not over.
+    /// Finds a participant's open, unexpired hold with this id and kind, and returns its index.
     pub(crate) fn find_hold(
         &self,
         participant: ParticipantId,
@@ -176,7 +181,8 @@ impl Ledger {
 }
 
 impl Exchange {
-    /// How many of the exchange's `names` open holds and accounts need.
+    /// How much of the `names` limit the ledger needs for its open holds or its account slots, whichever is
+    /// more.
     pub(crate) fn names_of_ledger(&self) -> u32 {
         self.ledger
             .holds
@@ -185,7 +191,8 @@ impl Exchange {
             .max(self.accounts.opened.places().total().div_ceil(PLACES_PER_NAME))
     }
 
-    /// Changes the seed while nothing depends on it.
+    /// Sets the hash seed, but only while the ledger is empty: existing entries were hashed with the old
+    /// seed.
     pub(crate) fn seed_ledger(&mut self, seed: u64) {
         if self.accounts.opened.is_empty() && self.ledger.ids.is_empty() {
             self.ledger.seed = seed;
@@ -205,13 +212,13 @@ impl Exchange {
         self.accounts.opened.open(hash_name(seed, &name), name, participant, |name| hash_name(seed, name))
     }
 
-    /// Takes back the last [`Exchange::open_named`], which was for this name.
+    /// Rolls back the last [`Exchange::open_named`], which must have been for `name`.
     fn remove_newest_account(&mut self, name: &AccountName) {
         self.accounts.opened.remove_newest(self.ledger.hash_name(name));
     }
 }
 
-/// How many places for accounts there are.
+/// The number of account slots that these limits allow.
 pub(crate) fn places(limits: &Limits) -> u32 {
     limits.names.saturating_mul(PLACES_PER_NAME).min(MOST_PLACES)
 }
@@ -229,7 +236,7 @@ fn hash_id(seed: u64, participant: ParticipantId, id: &ClOrdId) -> u64 {
     hash(seed, participant.0, IntoBytes::as_bytes(id))
 }
 
-/// A hash of twenty bytes and a number. Every bit depends on all of them.
+/// Hashes the 20 bytes of `text` together with `number`. Every output bit depends on the whole input.
 #[inline]
 fn hash(seed: u64, number: u32, text: &[u8]) -> u64 {
     let word = |at: usize| u64::from_le_bytes(text[at..at + 8].try_into().expect("eight bytes of twenty"));
@@ -241,7 +248,8 @@ fn hash(seed: u64, number: u32, text: &[u8]) -> u64 {
     fold(fold(word(0) ^ seed, word(8) ^ FACTORS[0]) ^ last, seed ^ FACTORS[1])
 }
 
-/// Whether accounts can have this name: a text, or the encoding of a longer one, which begins with a byte that no text has.
+/// Whether this is a well-formed account name: either a printable string, or the encoding of a longer string,
+/// which starts with a non-printable byte.
 fn is_valid_name(name: &AccountName) -> bool {
     let text = name.as_bytes();
     let is_encoded = text.first().is_some_and(|first| !(b' '..=b'~').contains(first));
@@ -274,7 +282,7 @@ mod tests {
             for bit in 0..8 {
                 let mut text = [b'0'; 20];
                 text[at] ^= 1 << bit;
-                // The bucket and the tag of an index entry.
+                // Compare only the hash bits that the index uses: the bucket and the tag.
                 let hash = hash(7, 0, &text);
                 hashes.insert((hash & 0xFFFF, hash >> 48));
             }

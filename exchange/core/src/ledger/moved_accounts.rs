@@ -1,5 +1,9 @@
-//! Accounts that have moved to another cluster (docs/internals/ledger.md, section 7). Each pays nothing here, and what it receives follows it as money
-//! for that cluster: withheld until a coordinator has credited it there.
+//! Accounts that have moved to another cluster (docs/internals/ledger.md, section 7).
+//!
+//! A moved account can no longer pay here. Whatever it receives is forwarded as a cross-cluster transfer, and
+//! stays reserved until a coordinator has credited it in the other cluster. Since rules version 6, that
+//! transfer's id derives from the originating request, so repeating the request after a loss of history does
+//! not forward the money twice.
 
 use super::answers::Request;
 use super::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind};
@@ -15,7 +19,7 @@ use wire::{
     ParticipantId, Seq, SessionId,
 };
 
-/// Money that an account has received, and by which request.
+/// A credit that may need forwarding, with the request that caused it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Received {
     account: AccountId,
@@ -35,7 +39,8 @@ impl Received {
 }
 
 impl Exchange {
-    /// Moves an account to another cluster. For one that has moved before, sends what has come back since.
+    /// Moves an account to another cluster. If it has already moved, forwards any money that has been
+    /// returned since.
     pub(crate) fn move_account(&mut self, command: &MoveAccount, context: &mut CommandContext<'_>) {
         let MoveAccount { account, via, act } = *command;
         let account = self.named_account(account, context);
@@ -52,7 +57,8 @@ impl Exchange {
         currencies.sort_unstable();
         for currency in &currencies {
             let Cash { available, .. } = self.accounts.cash(account, *currency);
-            // The count is lost together with a move, so the repeated move has the same id.
+            // Use the move count as the request id. If a restore loses a move, it loses the increment too, so
+            // repeating the move yields the same id.
             let moves = self.ledger.settings.moves.get(&(account, *currency)).map_or(1, |moves| moves + 1);
             let id = ClOrdId::new(moves.to_string().as_bytes()).expect("ten digits at the most");
             let request = (ParticipantId(0), id, ForwardStep::Move);
@@ -79,7 +85,8 @@ impl Exchange {
         }
     }
 
-    /// The owner of the account, and the account that stands for the cluster.
+    /// Checks that the account can move. Returns its owner and the transit account of the destination
+    /// cluster.
     fn check_move(
         &self,
         account: AccountId,
@@ -95,7 +102,8 @@ impl Exchange {
         if self.accounts.opened.balances(account).any(|(_, cash)| cash.available < Money(0)) {
             return Err(RejectReason::InsufficientFunds);
         }
-        // What their fills bring in would not follow it.
+        // An account with open orders or shares cannot move, because the proceeds of fills would not be
+        // forwarded.
         if self.has_orders_or_shares(account) {
             return Err(RejectReason::AccountInUse);
         }
@@ -103,7 +111,7 @@ impl Exchange {
         Ok((terms.participant, via.ok_or(RejectReason::AccountNotPermitted)?))
     }
 
-    /// Whether money for another cluster can be sent through this account.
+    /// Whether this account can currently serve as a transit account for cross-cluster transfers.
     pub(super) fn takes_for_cluster(&self, via: AccountId) -> bool {
         self.accounts.terms(via).is_some_and(|terms| {
             terms.overdraft == Overdraft::Allowed
@@ -111,7 +119,7 @@ impl Exchange {
         })
     }
 
-    /// Sends on what a transfer or one of its legs has given an account.
+    /// Forwards the credit from a transfer, or from one of its legs, if the credited account has moved.
     #[inline]
     pub(super) fn forward_transfer(
         &mut self,
@@ -125,14 +133,16 @@ impl Exchange {
         }
         let received =
             Received::new((request.participant, request.id(), ForwardStep::Transfer), money, label);
-        // A credit from another cluster is repeated from there.
+        // A credit from another cluster needs no copy of the original request, because that cluster can
+        // resend it.
         let is_credit =
             request.rebook.is_none() && request.operation.attachments.get(AttachmentKind::Partner).is_some();
         self.forward(received, Some(&request.operation).filter(|_| !is_credit), context);
     }
 
-    /// Sends on what an account has received, if it has moved, and returns whether it did. What cannot be sent now stays until the account
-    /// is moved again. `original`: the request, if a repair can book it again.
+    /// Forwards a credit if its account has moved, and returns whether it did. Inside a linked chain,
+    /// forwarding is deferred until the chain succeeds. Money that cannot be forwarded stays until an
+    /// operator repeats the move. `original` is the request, if a repair could rebook it.
     pub(super) fn forward(
         &mut self,
         received: Received,
@@ -160,7 +170,8 @@ impl Exchange {
             self.unused_forward_id(participant, context.seq).map(|id| (id, origin.amount))
         };
         let Some((id, amount)) = unsent else { return false };
-        // The balance of the account that receives has its place from now on, so that there is room when the money is posted.
+        // Allocate the transit account's balance slot now, so that posting the transfer cannot run out of
+        // capacity.
         self.change_cash(via, currency, 0, 0);
         let Cash { available: debit_available, withheld: debit_withheld } =
             self.change_cash(account, currency, -amount.0, amount.0);
@@ -205,7 +216,8 @@ impl Exchange {
         true
     }
 
-    /// The id and the amount. What a repair has booked for this request is in the other cluster already.
+    /// Derives the id and amount of a forwarded transfer. Whatever a repair has already booked for this
+    /// request has reached the other cluster, and is deducted. Returns `None` if nothing is left.
     fn derived_forward_id(
         &self,
         owner: ParticipantId,
@@ -214,10 +226,11 @@ impl Exchange {
     ) -> Option<(ClOrdId, Money)> {
         let Received { origin, currency, .. } = *received;
         let mut amount = origin.amount;
-        // Each attempt that fails has an entry of its own in the state.
+        // The loop terminates, because each skipped id has its own entry in the state.
         for id in (0..=u32::MAX).map(|attempt| origin.forwarded_id(name, currency, attempt)) {
             match self.ledger.settings.rebooked.get(&(owner, id)) {
-                // A move sends what is there, and the repair has taken its part.
+                // Deduct nothing for a move: it forwards the current balance, which the repair has already
+                // debited.
                 Some(_) if origin.step == ForwardStep::Move => {}
                 Some(gone) if *gone >= amount => return None,
                 Some(gone) => amount.0 -= gone.0,
@@ -228,14 +241,15 @@ impl Exchange {
         None
     }
 
-    /// Rules 5. One command can credit several accounts of a participant.
+    /// Chooses a forwarded transfer's id under rules version 5: the command's sequence number plus a counter,
+    /// because one command can credit several accounts of a participant.
     fn unused_forward_id(&self, participant: ParticipantId, credited_by: Seq) -> Option<ClOrdId> {
         let mut ids = (0..=u8::MAX).map_while(|nth| ClOrdId::of_forwarded(credited_by, nth));
         ids.find(|id| self.ledger.find_id(participant, id).is_none())
     }
 }
 
-/// Attaches the request as its client has made it.
+/// Attaches the client's original request, so that a repair can rebook it.
 pub(super) fn add_original(attached: &mut AttachmentBuffer, operation: &Operation<'_>) {
     let mut own = AttachmentBuffer::default();
     for kind in REQUEST_ATTACHMENTS.into_iter().chain([AttachmentKind::Reference]) {

@@ -1,4 +1,4 @@
-//! What operators do in the ledger: the status of accounts, the rights of participants, deposits and withdrawals.
+//! Operator commands for the ledger: account status, participants' rights, deposits and withdrawals.
 
 use super::moved_accounts::Received;
 use super::{AccountTerms, FIRST_ACCOUNT};
@@ -14,24 +14,25 @@ use wire::market::HouseFees;
 use wire::{AccountId, ClOrdId, CommandKind, ExtraCommandKind, Money, ParticipantId, SessionId};
 use zerocopy::IntoBytes;
 
-/// The number of no account.
+/// An id that matches no account.
 const NO_ACCOUNT: AccountId = AccountId(u32::MAX);
 
 impl Exchange {
-    /// The account that a command names: by an attachment, or else by this number.
+    /// The account that a command refers to: by its attached name if there is one, otherwise by `number`.
     pub(crate) fn named_account(&self, number: AccountId, context: &CommandContext<'_>) -> AccountId {
         let named = context.attachments.value::<NamedAccount>();
         named.map_or(number, |named| self.find_account(&named.name).unwrap_or(NO_ACCOUNT))
     }
 
-    /// Deposits or withdraws money; with an id, once.
+    /// Deposits or withdraws money. The command is idempotent if it carries an id.
     pub(crate) fn move_money(&mut self, command: &MoveMoney, context: &mut CommandContext<'_>) {
         let account = self.named_account(command.account, context);
         let MoveMoney { currency, direction, amount, act, .. } = *command;
         let id = context.attachments.value::<MovementId>();
         let house_fees = context.attachments.value::<HouseFees>();
         let is_fees = house_fees.is_some();
-        // Another operator may repeat it, with another reason.
+        // Leave `act` out of the fingerprint, because a different operator may retry the command with a
+        // different reason.
         let fields = XxHash3_64::oneshot_with_seed(
             is_fees.into(),
             MoveMoney { account, act: OperatorAction::default(), ..*command }.as_bytes(),
@@ -60,7 +61,8 @@ impl Exchange {
             house_fees.iter().for_each(|mark| attached.add(mark));
         });
         if direction == Transfer::Deposit && self.ledger.moved.contains_key(&account) {
-            // No other command has this chain, in any history.
+            // If the deposit has no id, use the log's hash chain, which is unique to this command even across
+            // restores.
             let unique =
                 || ClOrdId::new(format!("{:x}", context.chain.0).as_bytes()).expect("16 digits at the most");
             let request = (ParticipantId(0), id.map_or_else(unique, |id| id.id), ForwardStep::Deposit);
@@ -72,7 +74,8 @@ impl Exchange {
         }
     }
 
-    /// Credit limits that the participant has given stay.
+    /// Sets a participant's ledger rights. Revoking the credit right does not affect credit limits that are
+    /// already set.
     pub(crate) fn set_ledger_rights(&mut self, command: &SetLedgerRights, context: &mut CommandContext<'_>) {
         let SetLedgerRights { participant, rights, act, .. } = *command;
         let is_valid =
@@ -94,7 +97,7 @@ impl Exchange {
         refuse_extra(ExtraCommandKind::SetLedgerRights, reason, context);
     }
 
-    /// Changes the status of an account, for good if it is closed.
+    /// Changes an account's status. Closing is permanent.
     pub(crate) fn set_account_status(
         &mut self,
         command: &SetAccountStatus,

@@ -1,5 +1,5 @@
-//! API keys that a customer creates and revokes with a key that has the scope for it. They are operations of the ledger, so each is
-//! executed once for its id.
+//! Self-service API keys: a customer creates and revokes keys using a key that has the `KEYS` scope. These
+//! requests are ledger operations, which makes them idempotent.
 
 use super::answers::{Refusal, Request};
 use crate::exchange::{CommandContext, Exchange};
@@ -9,14 +9,16 @@ use wire::event::RejectReason;
 use wire::keys::ApiKey;
 use wire::{AccountId, Nanos, SessionId};
 
-/// The valid keys of a participant that is no customer; before rules 7, all keys that any participant has had.
+/// The maximum number of valid API keys for a participant that is not a customer. Before rules version 7, it
+/// applies to all participants and counts every key they ever had.
 const MAX_OWN_KEYS: u32 = 1_000;
-/// A key keeps its number and its memory for good, so a participant creates no more in 24 hours.
+/// The maximum number of API keys that a participant can create in 24 hours. Creation is rate-limited because
+/// a key's id and memory are never reclaimed.
 const MAX_CREATED_A_DAY: u32 = 10_000;
 const DAY: Nanos = Nanos(24 * 3_600 * Nanos::SECOND.0);
 
 impl Exchange {
-    /// The new key can do no more than the one that creates it, and expires no later.
+    /// Creates an API key. It cannot have more scopes or a later expiry than the key that creates it.
     pub(super) fn add_own_key(
         &mut self,
         &AddKey { scopes, expires, token, .. }: &AddKey,
@@ -68,7 +70,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// A session has no scopes, so it could give a key any.
+    /// The API key that sent the request. Ordinary sessions are rejected: no scopes restrict them, so they
+    /// could grant a key any scope.
     fn sending_key(&self, request: &Request<'_>) -> Result<Key, RefusalDetail> {
         self.sessions.keys.get(request.sender.session).copied().ok_or(RefusalDetail::KeyNotPermitted)
     }

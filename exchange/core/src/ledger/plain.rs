@@ -1,4 +1,6 @@
-//! Transfers on the short path ([`crate::plain`]): an exact amount between two opened accounts, at once, alone and without attachments.
+//! The fast path ([`crate::plain`]) for the most common transfer: an exact amount moved immediately between
+//! two opened accounts, unlinked and without attachments. It never rejects. If any condition fails, nothing
+//! has changed and the general path takes over.
 
 use super::answers::Sender;
 use super::{AccountTerms, Outcome, UsedId};
@@ -10,16 +12,16 @@ use wire::command::{AccountStatus, AmountRule, Overdraft, TransferMode};
 use wire::event::MoneyTransferred;
 use wire::{AccountId, Money, Nanos};
 
-/// What was found for an operation in advance.
+/// The lookup results computed for an operation during prefetching.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Found {
     pub(super) id_hash: u64,
-    /// The probable positions of the account that pays and of the one that receives.
+    /// The probable indexes of the debit and credit accounts, not yet confirmed by name.
     pub(super) accounts: [u32; 2],
 }
 
 impl Exchange {
-    /// Whether the operations of a sender that is admitted may take the short path.
+    /// Whether a sender that has passed the session checks may use the fast path.
     #[inline]
     pub(super) fn may_transfer_plainly(&self, sender: Sender, context: &CommandContext<'_>) -> bool {
         self.uses_plain_path()
@@ -29,7 +31,8 @@ impl Exchange {
             && context.attachments.returned().is_empty()
     }
 
-    /// `number`: its place in the batch, from 1.
+    /// Executes a transfer on the fast path, or returns `None` with nothing changed. `number` is the
+    /// operation's 1-based position in the batch.
     #[inline(never)]
     pub(super) fn transfer_plainly(
         &mut self,

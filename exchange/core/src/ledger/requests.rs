@@ -1,5 +1,12 @@
-//! What clients ask of the ledger: commands with one request, and batches. Both are executed as chains, all or nothing and once: each id
-//! is remembered with its outcome, and the same chain again gets the same answers.
+//! Executes clients' ledger requests, which arrive as single commands or in batches.
+//!
+//! The unit of execution is a *chain* of linked operations; a single request is a chain of one. Chains are
+//! atomic and idempotent. Each operation's id is stored as an idempotency key with its outcome, so a client
+//! that missed the response can resend the chain and get the original outcome.
+//!
+//! A final rejection, such as insufficient funds, consumes the keys too, so a delayed duplicate cannot
+//! succeed later. A rejection during admission or for lack of capacity leaves them unused. The engine keeps
+//! only recent keys, and relies on the gateway's on-disk index for evicted ones.
 
 use super::answers::{Refusal, Request, Sender};
 use super::{Outcome, UsedId};
@@ -17,20 +24,21 @@ use wire::keys::Scopes;
 use wire::{AttachmentKind, Attachments, ClOrdId, Command, Money, Nanos, ParticipantId, Seq, SessionId};
 use zerocopy::IntoBytes;
 
-/// A gateway names the first command with an id without saying up to where it has looked. So for this long after a session was moved, it may
-/// mean one of the former participant.
+/// When a gateway finds a duplicate id, it reports the first use but not how current its index is. Just after
+/// a session is reassigned, that match may belong to the previous participant. During this window, reject
+/// with the retryable `IdUnchecked` instead of `DuplicateClOrdId`.
 const MOVE_SETTLES_AFTER: Nanos = Nanos(60 * Nanos::SECOND.0);
 
-/// The requests of a chain, in their order.
+/// A sequence of linked requests that succeed or fail together.
 trait Chain<'a>: Iterator<Item = Request<'a>> + Clone {}
 
 impl<'a, C: Iterator<Item = Request<'a>> + Clone> Chain<'a> for C {}
 
-/// The request for which a chain is refused, by its number in the batch.
+/// The request that made a chain fail, as its 1-based position in the batch, and the rejection.
 type Fault = (u8, Refusal);
 
 impl Exchange {
-    /// Executes a command that is one request.
+    /// Executes a command that carries a single ledger request.
     pub(crate) fn execute_ledger_command(
         &mut self,
         (session, client_seq): (SessionId, u32),
@@ -43,7 +51,7 @@ impl Exchange {
         self.execute_alone((session, client_seq), operation, || operation.fingerprint(), check, context);
     }
 
-    /// The same for the command with legs.
+    /// Executes a multi-leg transfer command by converting it to the equivalent batch operation.
     pub(crate) fn execute_legs_command(
         &mut self,
         command: &TransferLegs,
@@ -88,7 +96,8 @@ impl Exchange {
         self.drop_unused_strings();
     }
 
-    /// Executes the chains of a batch, one after the other. With `is_quarantined` they are only refused.
+    /// Executes a batch, one chain of linked operations at a time. If `is_quarantined`, rejects every
+    /// operation instead.
     pub(crate) fn execute_batch(
         &mut self,
         batch: &LedgerBatch,
@@ -96,14 +105,14 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         let LedgerBatch { session, client_seq, token } = *batch;
-        // The sequencer takes no such batch from a gateway.
+        // The sequencer does not accept malformed batches from gateways, so no response is needed here.
         let Ok(operations) = Operations::of(context.attachments) else { return };
         let (sender, refused) = self.admit_sender(session, client_seq, token, context);
         let attached = context.attachments;
         let is_compact = attached.value::<CompactEvents>().is_some() && attached.returned().is_empty();
         let sender = Sender { is_compact, ..sender };
         let refused = if is_quarantined { Some(RejectReason::Quarantined) } else { refused };
-        // Each is read once: the checks of a chain go through it several times.
+        // Decode the operations once, because the checks iterate over each chain several times.
         let (encoded, mut operations) = (operations, SmallVec::<[Operation<'_>; MAX_OPERATIONS]>::new());
         operations.extend(encoded.iter());
         let mut found = SmallVec::new();
@@ -148,7 +157,8 @@ impl Exchange {
         self.drop_unused_strings();
     }
 
-    /// The sender, and why none of its requests is executed.
+    /// Runs the session-level checks. Returns the sender and, if a check fails, the reason to reject all its
+    /// requests.
     fn admit_sender(
         &mut self,
         session: SessionId,
@@ -170,7 +180,8 @@ impl Exchange {
         (Sender { session, participant, token, scopes: Scopes::ALL, is_compact: false }, refused)
     }
 
-    /// The same for a chain that an agent sends for an API key. A refusal here is the agent's own event.
+    /// Authorises a chain that an agent session sends on behalf of an API key, and returns the key as the
+    /// sender. On failure the agent remains the sender, so the rejection is reported as the agent's own.
     fn admit_key(
         &mut self,
         (agent, refused): (Sender, Option<RejectReason>),
@@ -200,7 +211,9 @@ impl Exchange {
         (Sender { session, participant: self.sessions.participant(session), scopes, ..agent }, None)
     }
 
-    /// Returns the refusal, unless it repeats an earlier one. `is_stopped`: the chain follows one that was turned away.
+    /// Executes a chain of linked requests, or replays its outcome if it is a retry. Returns the rejection,
+    /// if any, unless the chain was answered from its stored idempotency keys. `is_stopped` means that the
+    /// chain is ordered after one that was rejected as retryable, and must not overtake it.
     fn execute_chain<'a>(
         &mut self,
         chain: &impl Chain<'a>,
@@ -225,7 +238,8 @@ impl Exchange {
         Some(fault.1)
     }
 
-    /// The checks that do not depend on what the ids were used for.
+    /// Validates a chain's ids, links and cross-cluster partners. These checks run before the idempotency
+    /// lookup.
     fn check_form<'a>(&self, chain: &impl Chain<'a>) -> Result<(), Fault> {
         let mut rest = chain.clone();
         let mut is_first = true;
@@ -252,7 +266,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// Ids that begin with `~>` are derived from others.
+    /// Whether the request may use its id. Ids that begin with `~>` are reserved for those derived from other
+    /// ids, such as a reversal's.
     fn is_usable_id(&self, request: &Request<'_>) -> bool {
         let id = request.id();
         match request.operation.attachments.value::<Reverses>() {
@@ -262,7 +277,8 @@ impl Exchange {
         }
     }
 
-    /// Answers a chain with an id that the engine remembers: the same chain gets its first outcome. Returns false if there is no such id.
+    /// Responds to a chain that contains a stored idempotency key. An identical retry gets the original
+    /// outcome, and any other chain gets `IdReused`. Returns false if none of the keys is stored.
     fn answer_again<'a>(&mut self, chain: &impl Chain<'a>, context: &mut CommandContext<'_>) -> bool {
         let mut known = None;
         for request in chain.clone() {
@@ -278,7 +294,8 @@ impl Exchange {
         for request in chain.clone() {
             let refusal = match self.ledger.find_id(request.participant, &request.id()) {
                 Some(used) => Refusal::remembered(&used).ok_or(used),
-                // The id is forgotten, or is that of a reversal, which a refusal does not use.
+                // This key was evicted, or belongs to a rejected reversal, which does not consume its key.
+                // Derive the response from another request of the chain.
                 None => Ok(Refusal::remembered(&other).map_or(
                     Refusal { first: other.first, ..RejectReason::DuplicateClOrdId.into() },
                     Refusal::of_another,
@@ -292,7 +309,8 @@ impl Exchange {
         true
     }
 
-    /// Whether ids that the engine does not know are unused, and the participant may act.
+    /// Checks that none of the chain's idempotency keys was used and then evicted, that the chain does not
+    /// overtake an earlier one, and that the participant may act.
     fn admit_chain<'a>(
         &self,
         chain: &impl Chain<'a>,
@@ -306,7 +324,8 @@ impl Exchange {
         if let Some(first) = chain.clone().next().filter(|_| is_stopped) {
             return Err((first.number, RefusalDetail::OverQuota.into()));
         }
-        // A participant that is stopped may still end what was promised before, and replace its keys.
+        // A stopped or unverified participant may still void holds, complete or repair cross-cluster
+        // transfers, and rotate its API keys.
         let acts = |request: &Request<'_>| match request.operation.action {
             Action::Resolve(resolve) => resolve.action != HoldAction::Void,
             Action::ResolveSent(_) | Action::Link(_) | Action::AddKey(_) | Action::RemoveKey(_) => false,
@@ -316,7 +335,8 @@ impl Exchange {
         self.check_participant(request.participant).map_err(|reason| (request.number, reason.into()))
     }
 
-    /// If the engine has forgotten ids, the gateway must have looked for this one among them.
+    /// Checks that the request's idempotency key is not among the evicted ones. Once any key has been
+    /// evicted, this requires a gateway lookup that covers the whole evicted range.
     #[inline(always)]
     pub(super) fn check_forgotten_id(
         &self,
@@ -328,13 +348,15 @@ impl Exchange {
         if forgotten == Seq(0) {
             return Ok(());
         }
-        // Before the session was moved, the gateway looked for the id among those of another participant.
+        // If the session was reassigned, the gateway's index must cover the reassignment too. Otherwise the
+        // gateway searched the previous participant's keys.
         let moved = self.sessions.moved.get(&session).copied();
         let complete_to = moved.map_or(forgotten, |moved| moved.by.max(forgotten));
         let was_just_moved =
             moved.is_some_and(|moved| context.timestamp < moved.at.saturating_add(MOVE_SETTLES_AFTER));
         match check.first() {
-            // What comes after the forgotten ones, the engine knows better.
+            // Trust the gateway's match only within the evicted range. For later commands, the engine's own
+            // table is authoritative.
             Some(first) if first <= forgotten && was_just_moved => Err(RejectReason::IdUnchecked.into()),
             Some(first) if first <= forgotten => {
                 Err(Refusal { first, ..RejectReason::DuplicateClOrdId.into() })
@@ -344,7 +366,7 @@ impl Exchange {
         }
     }
 
-    /// Executes all requests and uses their ids, or changes nothing.
+    /// Executes a chain atomically and records its idempotency keys. On failure, nothing is changed.
     fn execute_new_chain<'a>(
         &mut self,
         chain: &impl Chain<'a>,
@@ -352,7 +374,8 @@ impl Exchange {
     ) -> Result<(), Fault> {
         let first = chain.clone().next().expect("a chain is not empty");
         if !first.operation.is_linked {
-            // A single request changes nothing before its last check.
+            // A single request needs no undo log, because it changes nothing until all its checks have
+            // passed.
             let amount =
                 self.execute_operation(&first, context).map_err(|refusal| (first.number, refusal))?;
             self.use_id(&first, amount, Outcome::Executed, context.seq);
@@ -379,7 +402,7 @@ impl Exchange {
         executed
     }
 
-    /// Returns the amount that a repetition reports.
+    /// Executes one operation. Returns the amount to report if the request is retried.
     fn execute_operation(
         &mut self,
         request: &Request<'_>,
@@ -412,7 +435,8 @@ impl Exchange {
     ) {
         for request in chain.clone() {
             let refusal = if request.number == number { refusal } else { refusal.of_another() };
-            // A reversal and a repair have no other id to try again with.
+            // A final rejection consumes the idempotency key. Reversals and repairs are exempt: their keys
+            // are derived, so consuming one would block every retry.
             let uses_id = is_final && !request.id_is_derived();
             self.refuse(&request, refusal, uses_id, context);
             if uses_id {
@@ -432,7 +456,8 @@ impl Exchange {
     }
 }
 
-/// What another cluster takes part in cannot be taken back here, and neither can a change of keys.
+/// Whether the operation may be part of a linked chain. Cross-cluster operations and API key changes may not,
+/// because they cannot be rolled back.
 fn can_be_linked(operation: &Operation<'_>) -> bool {
     !matches!(
         operation.action,
@@ -444,8 +469,9 @@ fn can_be_linked(operation: &Operation<'_>) -> bool {
     ) && operation.attachments.get(AttachmentKind::Partner).is_none()
 }
 
-/// The scopes that an API key needs for an operation; `None` for the operations of coordinators. A payment to another participant
-/// also needs `WITHDRAW`, which is checked with the receiving account.
+/// The scopes that an API key needs for an operation; `None` if only cross-cluster coordinators may send it.
+/// A payment to another participant also needs `WITHDRAW`, which is checked when the credit account is looked
+/// up.
 fn needed_scopes(operation: &Operation<'_>) -> Option<Scopes> {
     let of_coordinators = [AttachmentKind::Partner, AttachmentKind::Carried, AttachmentKind::Rebook];
     match operation.action {

@@ -1,5 +1,8 @@
-//! Money for other clusters (docs/internals/ledger.md, section 6): it is withheld until the participant that owns the transit account has credited it
-//! there, and posts it here.
+//! Outgoing cross-cluster transfers (docs/internals/ledger.md, section 6).
+//!
+//! The money stays on hold until the coordinator, which owns the transit account, has credited it in the
+//! other cluster and posts it here. The hold has no timeout and the payer cannot void it, because the money
+//! may already have arrived.
 
 use super::answers::{Answer, Refusal, Request, of_leg};
 use super::moved_accounts::add_original;
@@ -13,7 +16,7 @@ use wire::event::{MoneySent, RejectReason, SentResolved};
 use wire::{Money, Nanos};
 
 impl Exchange {
-    /// Withholds money for an account of another cluster.
+    /// Starts a cross-cluster transfer by placing a hold on the payer's money.
     pub(super) fn send_money(
         &mut self,
         remit: &Remit,
@@ -29,7 +32,8 @@ impl Exchange {
         let payer = self.find_payer(&remit.debit, request).map_err(of_leg(1))?;
         let (debit, (via, terms)) =
             (payer.account, self.find_receiver(&remit.via, request).map_err(of_leg(2))?);
-        // An operator has marked it by letting it go below zero, so clients cannot open one.
+        // The overdraft is what marks a transit account. Only operators can grant one, so clients cannot
+        // create their own.
         if terms.overdraft != Overdraft::Allowed {
             return Err(of_leg(2)(RejectReason::AccountNotPermitted));
         }
@@ -41,7 +45,8 @@ impl Exchange {
         if !self.has_share_of_holds(participant) {
             return Err(RejectReason::BookFull.into());
         }
-        // The balance of the account that receives has its place from now on, so that there is room when the money is posted.
+        // Allocate the transit account's balance slot now, so that posting the transfer cannot run out of
+        // capacity.
         self.change_cash(via, currency, 0, 0);
         let payer = self.change_cash(debit, currency, -amount.0, amount.0);
         let hold = self.new_hold(request, HoldKind::Sent, (debit, via), (currency, amount), context.seq);
@@ -70,7 +75,8 @@ impl Exchange {
         Ok(amount)
     }
 
-    /// Posts or voids money for another cluster. The status of accounts and participants does not count: the money may be there already.
+    /// Posts or voids a cross-cluster transfer. Account and participant status are not checked, because the
+    /// money may already have arrived.
     pub(super) fn resolve_sent(
         &mut self,
         &ResolveSent { id, participant: sender, sent, action, reason, .. }: &ResolveSent,

@@ -1,4 +1,5 @@
-//! What few accounts and participants have, since rules 6, and the operations with which an owner manages its accounts.
+//! Ledger settings that only a few accounts and participants have, and the operations by which an owner
+//! manages its accounts. Since rules version 6.
 
 use super::answers::{Answer, Refusal, Request};
 use super::{AccountTerms, FIRST_ACCOUNT, Hold};
@@ -17,7 +18,8 @@ use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, ParticipantId, Se
 pub(crate) struct Bounds {
     pub(crate) lowest: Money,
     pub(crate) highest: Money,
-    /// The sum of the open holds for it that were made while it had bounds. Before rules 7 only these count.
+    /// The total of the open incoming holds that were placed while the balance had bounds. Before rules
+    /// version 7, only these count towards the upper bound.
     pub(crate) incoming: Money,
 }
 
@@ -25,23 +27,26 @@ pub(crate) struct Bounds {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
     pub(crate) bounds: BTreeMap<(AccountId, CurrencyId), Bounds>,
-    /// The sum of all open holds for a balance, where there are any.
+    /// The total of all open incoming holds, for each balance that has any.
     pub(crate) incoming: BTreeMap<(AccountId, CurrencyId), Money>,
-    /// The token of each session's last batch that keeps its order, and whose last operation was not turned away.
+    /// For each session, the token of its latest ordered batch whose last operation was not rejected as
+    /// retryable. The next ordered batch checks this to avoid overtaking its predecessor.
     pub(crate) passed_batches: BTreeMap<SessionId, u64>,
     /// Accounts that their owner has frozen, or made receive only.
     pub(crate) restricted_by_owner: BTreeSet<AccountId>,
     pub(crate) rights: BTreeMap<ParticipantId, LedgerRights>,
-    /// The transit accounts, with their owners. It follows from names and overdrafts.
+    /// The transit accounts and their owners. Derived from account names and overdraft settings.
     pub(crate) transit: BTreeMap<AccountId, ParticipantId>,
     pub(crate) history: HistoryId,
-    /// By transit account.
+    /// The link to each other cluster, keyed by its transit account.
     pub(crate) links: BTreeMap<AccountId, LinkState>,
-    /// How often an account has moved money of a currency.
+    /// How many times a `MoveAccount` command has forwarded each balance. The forwarded transfer's id derives
+    /// from this count.
     pub(crate) moves: BTreeMap<(AccountId, CurrencyId), u32>,
-    /// Forwarded money that a repair has booked without its request, by owner and id.
+    /// Forwarded amounts that a repair booked without their originating request, by owner and id. They are
+    /// not forwarded again if that request is repeated.
     pub(crate) rebooked: BTreeMap<(ParticipantId, ClOrdId), Money>,
-    /// The ids of operators' deposits and withdrawals, with a hash of each.
+    /// The idempotency keys of operators' deposits and withdrawals, each with a hash of its command.
     pub(crate) movements: BTreeMap<ClOrdId, u64>,
 }
 
@@ -89,7 +94,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// Bounds limit what comes later. A balance may be outside them already.
+    /// Sets a balance's lower and upper bound. They restrict only later operations, so the balance may
+    /// already be outside them.
     pub(super) fn set_bounds(
         &mut self,
         &SetBounds { account, currency, lowest, highest, .. }: &SetBounds,
@@ -106,7 +112,7 @@ impl Exchange {
         if gives_credit && !self.ledger.settings.has_right(request.participant, LedgerRights::CREDIT) {
             return Err(RefusalDetail::NoCreditRight.into());
         }
-        // Bounds take the place of their balance, which limits their number.
+        // Allocate the balance's slot, so that the slot limit also caps the number of stored bounds.
         self.check_places(&[account], currency)?;
         self.change_cash(account, currency, 0, 0);
         let key = (account, currency);
@@ -117,7 +123,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// The metadata is in the event alone.
+    /// Replaces an account's metadata. The engine does not store metadata, and only echoes it in the response
+    /// event.
     pub(super) fn describe_account(
         &mut self,
         &Describe { account, .. }: &Describe,
@@ -129,7 +136,7 @@ impl Exchange {
         Ok(())
     }
 
-    /// An account that the participant manages.
+    /// Finds an account and checks that the requesting participant may change its settings.
     fn find_managed(
         &self,
         name: &AccountName,
@@ -152,7 +159,8 @@ impl Exchange {
         Ok((account, terms))
     }
 
-    /// Answers an operation that moves no money with the account's present status. The account is 0 for one about keys.
+    /// Responds to an operation that moves no money, reporting the account's current status. `account` is 0
+    /// for API key operations.
     pub(super) fn answer_change(
         &mut self,
         account: AccountId,

@@ -3,8 +3,9 @@
 use crate::registry::Registry;
 use wire::ParticipantId;
 
-/// The places of a store, shared by a dynamic threshold: a participant may have as many as are still free. So one participant alone can take
-/// half of them, and there is always room for the others.
+/// Shares a store's slots among participants by a dynamic threshold: a participant may take another slot only
+/// while it has fewer than remain free. A single participant can thus take at most half, leaving capacity for
+/// others.
 #[derive(Clone, Debug)]
 pub(crate) struct Shares {
     taken: Registry<u32>,
@@ -17,18 +18,18 @@ impl Shares {
         Self { taken: Registry::new(participants, 0), total: 0, limit }
     }
 
-    /// Raises the limits of participants and of places.
+    /// Raises the limits on participants and slots.
     pub(crate) fn raise(&mut self, participants: u32, limit: u32) {
         self.taken.raise(participants);
         self.limit = limit;
     }
 
-    /// All taken places.
+    /// The number of slots in use by all participants.
     pub(crate) fn total(&self) -> u32 {
         self.total
     }
 
-    /// Whether the participant may take another place.
+    /// Whether the participant may take another slot.
     pub(crate) fn has_room(&self, participant: ParticipantId) -> bool {
         self.taken(participant) < self.limit.saturating_sub(self.total)
     }

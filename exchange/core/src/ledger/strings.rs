@@ -1,11 +1,12 @@
-//! The strings of account names and of the ids of open holds, where 20 bytes cannot hold them ([`wire::strings`]).
+//! Stores the full strings of account names and open holds' ids that do not fit in their 20-byte keys
+//! ([`wire::strings`]).
 
 use super::answers::Request;
 use crate::exchange::Exchange;
 use std::collections::BTreeMap;
 use wire::{AccountName, Attachments, ClOrdId, ParticipantId};
 
-/// The participant of a hold, or 0 for the name of an account; and the key.
+/// Identifies a stored string: the hold's participant (0 for an account name), and the 20-byte key.
 pub(crate) type StringKey = (ParticipantId, ClOrdId);
 
 /// The key under which the name of an account is kept.
@@ -16,12 +17,13 @@ pub(crate) fn of_account(name: AccountName) -> StringKey {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Strings {
     pub(crate) kept: BTreeMap<StringKey, Box<str>>,
-    /// Those whose account or hold may be gone. A chain can be undone, so that is known only at its end. Empty between commands.
+    /// Keys whose account or hold may no longer exist. Cleanup is deferred, because a linked chain can still
+    /// be rolled back. Empty between commands.
     changed: Vec<StringKey>,
 }
 
 impl Strings {
-    /// Keeps the string of a key, if the request or its command has it.
+    /// Stores the full string for a key, if it is attached to the operation or to its command.
     #[inline]
     pub(super) fn keep(&mut self, key: StringKey, request: &Request<'_>, command: Attachments<'_>) {
         if let Some(string) =
@@ -32,7 +34,7 @@ impl Strings {
         }
     }
 
-    /// The string of a hold that ends.
+    /// Returns the full id string of a hold that is ending, and schedules it for cleanup.
     #[inline]
     pub(super) fn release(&mut self, key: StringKey) -> Option<Box<str>> {
         let string = key.1.is_hashed().then(|| self.kept.get(&key))??.clone();
@@ -51,7 +53,7 @@ impl Exchange {
         }
     }
 
-    /// Drops the strings of holds that have ended, and of what a chain has taken back.
+    /// Drops the strings of ended holds, and of accounts and holds that were rolled back.
     #[inline]
     pub(super) fn drop_unused_strings(&mut self) {
         while let Some(key) = self.ledger.strings.changed.pop() {

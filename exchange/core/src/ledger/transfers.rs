@@ -1,4 +1,10 @@
-//! Opening an account, transfers and holds (docs/internals/ledger.md, sections 3 and 4). Each changes nothing before its last check.
+//! The basic ledger operations: opening accounts, transfers and holds (docs/internals/ledger.md, sections 3
+//! and 4).
+//!
+//! A transfer's debits and credits always sum to zero. A hold is a two-phase transfer: it reserves the
+//! payer's money until it is posted, is voided or expires. Each operation runs all its checks before it
+//! changes anything, so a single rejected operation needs no rollback. The caller, `requests`, handles
+//! idempotency.
 
 use super::answers::{Answer, Refusal, Request, add_label, of_leg};
 use super::balances::account_number;
@@ -16,19 +22,20 @@ use wire::strings::IdString;
 use wire::{AccountId, AttachmentBuffer, ClOrdId, CurrencyId, Money, Nanos, SessionId};
 use wire::{AccountName, AttachmentKind, Attachments, ParticipantId};
 
-/// The most holds that expire before one command: at most some milliseconds of work.
+/// The maximum number of holds to expire before any one command. This bounds the delay to a few milliseconds.
 const EXPIRED_AT_ONCE: usize = 10_000;
-/// The same before rules 6.
+/// The value of `EXPIRED_AT_ONCE` before rules version 6.
 const EXPIRED_AT_ONCE_BEFORE: usize = 100;
 
 /// How a hold ends.
 pub(super) struct HoldEnd<'a> {
-    /// How much is moved. The rest is released.
+    /// The amount moved to the credit account. The remainder is released to the debit account.
     pub(super) posted: Money,
     pub(super) action: HoldAction,
-    /// The request of the hold's participant. Without one, the session that has asked for the hold gets the report.
+    /// The request by which the hold's participant posts or voids it. If `None`, the report goes to the
+    /// session that placed the hold.
     pub(super) request: Option<&'a Request<'a>>,
-    /// Why another cluster has refused the money; 0 if none has.
+    /// The reason code with which another cluster rejected the transfer; otherwise 0.
     pub(super) reason: u8,
 }
 
@@ -43,7 +50,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// Whether the name says that it is another participant's. A hashed name without its string could be such a name.
+    /// Whether the account name lies in another participant's namespace. A hashed name whose full string is
+    /// not attached cannot be verified, so it counts as foreign.
     pub(crate) fn is_name_of_another(
         &self,
         name: AccountName,
@@ -87,7 +95,8 @@ impl Exchange {
         Ok(())
     }
 
-    /// Moves money from one account to another, or withholds it for that.
+    /// Transfers money between two accounts or, in hold mode, reserves it for a later post. Returns the
+    /// amount.
     pub(super) fn transfer(
         &mut self,
         transfer: &Transfer,
@@ -108,7 +117,8 @@ impl Exchange {
         if debit == credit {
             return Err(of_leg(2)(RejectReason::Unbalanced));
         }
-        // Money of a moved account comes from the cluster where this one is now: it would go round for ever.
+        // Prevent a forwarding loop: reject forwarded money if the credit account has itself moved to the
+        // cluster that the money comes from.
         let partner = request.operation.attachments.value::<Partner>();
         let is_forwarded = partner.map_or(code != 0, |partner| partner.is_forwarded != 0);
         if is_forwarded && self.ledger.moved.get(&credit) == Some(&debit) {
@@ -151,7 +161,7 @@ impl Exchange {
             expires,
             reference,
         };
-        // A compact event has no room for what else an answer may say.
+        // Compact events cannot carry extra details, so use them only for simple transfers.
         let is_compact = request.sender.is_compact
             && !(is_hold || custodian.is_some() || self.ledger.scratch.is_in_chain)
             && request.operation.attachments.iter().all(|(kind, _)| kind == AttachmentKind::ActsFor as u8);
@@ -170,7 +180,7 @@ impl Exchange {
         Ok(amount)
     }
 
-    /// Moves money between several accounts at once. Returns the sum that was received.
+    /// Executes a multi-leg transfer atomically. Returns the sum of the credits.
     pub(super) fn transfer_legs(
         &mut self,
         &Legs { id, currency, code, reference }: &Legs,
@@ -206,7 +216,8 @@ impl Exchange {
         Ok(Money(received))
     }
 
-    /// `earlier`: the accounts of the legs before this one.
+    /// Validates one leg and returns its account. `earlier` lists the accounts of the preceding legs, since
+    /// no account may appear twice.
     fn check_leg(
         &self,
         &Leg { account: name, amount }: &Leg,
@@ -257,7 +268,8 @@ impl Exchange {
         Ok(posted)
     }
 
-    /// Moves a part of a hold's money, releases the rest, and reports it.
+    /// Removes a hold, credits `end.posted` to the payee, releases the remainder to the payer, and reports
+    /// the result.
     pub(super) fn end_hold(&mut self, at: u32, end: &HoldEnd<'_>, context: &mut CommandContext<'_>) {
         let HoldEnd { posted, action, request, reason } = *end;
         let Hold { amount, id, participant, session, debit, credit, currency, label, .. } =
@@ -298,13 +310,14 @@ impl Exchange {
             Received::new((participant, id, step), (account, currency, amount), label)
         };
         self.forward(received(ForwardStep::Post, credit, posted), None, context);
-        // What another cluster has refused would be refused there again.
+        // Forwarded transfers have no session. Do not forward their released money again, because the other
+        // cluster would just reject it again.
         if session != SessionId(0) {
             self.forward(received(ForwardStep::Release, debit, released), None, context);
         }
     }
 
-    /// Releases the money of holds whose time is over, the earliest first.
+    /// Releases expired holds, earliest first, up to a limit per command.
     #[cold]
     pub(crate) fn expire_holds(&mut self, context: &mut CommandContext<'_>) {
         let most = if self.rules.expires_holds_promptly() { EXPIRED_AT_ONCE } else { EXPIRED_AT_ONCE_BEFORE };

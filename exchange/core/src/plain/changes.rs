@@ -1,4 +1,6 @@
-//! Cancels and replaces on the short path; see [`crate::cancel_replace`] for the rules.
+//! Cancels and replaces on the fast path. They must give the same result as [`crate::cancel_replace`], which
+//! defines the rules. Each function checks everything before its first change, so that it can still fall back
+//! to the general path.
 
 use super::{Withheld, funds, is_plain, require, stays};
 use crate::checks::RiskRequest;
@@ -15,7 +17,8 @@ use wire::extension::IdCheck;
 use wire::{ClOrdId, InstrumentId, Qty, Seq, SessionId};
 
 impl Exchange {
-    /// The open order that has this ClOrdID now, if it is as the request describes it, and its reports have no attachments.
+    /// Finds the open order whose current ClOrdID is `name`, provided that its instrument and side match the
+    /// request and it has no attachments to echo.
     #[inline(always)]
     fn named_order(
         &self,
@@ -79,7 +82,8 @@ impl Exchange {
         Some(())
     }
 
-    /// A replace that does not trade.
+    /// Executes a replace on the fast path. Returns `None` with nothing changed if the general path is
+    /// needed, for example because the new price would trade.
     #[inline(never)]
     pub(super) fn replace_plainly(
         &mut self,

@@ -1,4 +1,6 @@
-//! One match on the short path; see [`crate::matching`] and [`crate::settlement`] for the rules.
+//! Executes and settles one match on the fast path, with the same result as [`crate::matching`] and
+//! [`crate::settlement`]. Amounts are computed in 64 bits before anything changes, so an overflow simply
+//! falls back to the general path.
 
 use super::{funds, require};
 use crate::accounts::Accounts;
@@ -22,23 +24,23 @@ struct Common {
     price: Price,
     qty: Qty,
     value: i64,
-    /// What the buyer's order withholds no longer.
+    /// The part of the buyer's reservation that this fill releases.
     released: i64,
 }
 
-/// What it is for one side.
+/// The details of a match that differ between its two sides.
 #[derive(Clone, Copy)]
 struct Own {
     contra: OrderId,
     liquidity: Liquidity,
     rate: i32,
     fee: i64,
-    /// The place of its money.
+    /// The index of this side's balance in the cash table.
     balance: usize,
 }
 
 impl Exchange {
-    /// Whether the matches of an incoming order may take the short path.
+    /// Whether an incoming order's matches may take the fast path.
     #[inline(always)]
     pub(crate) fn may_match_plainly(&self, taker: &Order, market: &MatchingTerms) -> bool {
         self.uses_plain_path()
@@ -52,7 +54,8 @@ impl Exchange {
         order.echo == EchoId::NONE && !order.id().is_quote() && self.sessions.is_near(order.session)
     }
 
-    /// Returns whether the maker stays. `BUYS`: whether the taker does.
+    /// Executes one match and returns whether the maker is still open, or `None` if the general path is
+    /// needed. `BUYS` says whether the taker is the buyer.
     #[inline(always)]
     pub(crate) fn match_plainly<const BUYS: bool>(
         &mut self,
@@ -74,7 +77,8 @@ impl Exchange {
         let (buyer, fee) = if BUYS { (&*taker, taken.fee) } else { (&*maker, made.fee) };
         let withheld = |qty| funds(market, buyer.fees, buyer.funded_at, qty);
         let released = withheld(buyer.leaves())? - withheld(Qty(buyer.leaves().0 - qty.0))?;
-        // A market buy that pays as it trades withholds nothing, and the general path looks at its balance.
+        // The reservation must cover the fill. An incoming market buy reserves nothing, so it falls back to
+        // the general path, which checks its balance.
         require!(released >= value.checked_add(fee)?);
 
         let common = Common { trade: self.trades.next(), price, qty, value, released };
@@ -119,7 +123,7 @@ impl Exchange {
     }
 }
 
-/// Fills one order, settles it and reports it. Returns the number of the report.
+/// Fills, settles and reports one side of a match. Returns the event number of the fill report.
 #[inline(always)]
 fn fill(
     order: &mut Order,

@@ -1,8 +1,11 @@
-//! A short path for what most commands are: limit orders of the configuration's accounts in funded instruments, without attachments; their
-//! cancels, replaces and fills. It takes half the instructions of the general path, which passes its findings between many layers.
+//! The fast path for the most common commands: limit orders from configured accounts in prefunded
+//! instruments, without attachments, and their cancels, replaces and fills. It needs far fewer instructions
+//! than the general path, which passes intermediate results through many layers (see the decisions in
+//! `lib.rs`).
 //!
-//! It decides nothing. Each function only reads until it knows that the general path would accept the request, and otherwise returns
-//! `None` with nothing changed. Events and state are the same on both paths, and the tests run the naive model against each.
+//! The fast path never rejects a request. Each function only reads until it knows that the general path would
+//! accept the request, and otherwise returns `None` with nothing changed. Both paths produce the same events
+//! and state, and the tests compare each with the naive reference model.
 
 mod changes;
 mod fill;
@@ -24,7 +27,7 @@ use wire::market::Fees;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{AccountId, Command, ParticipantId, Price, Qty};
 
-/// Leaves the command to the general path unless this holds.
+/// Falls back to the general path, by returning `None`, unless the condition holds.
 macro_rules! require {
     ($condition:expr) => {
         if !$condition {
@@ -36,7 +39,9 @@ macro_rules! require {
 pub(crate) use require;
 
 impl Exchange {
-    /// Executes a command that has no attachments, and that the gateway has neither refused nor marked as resent. False if it has not.
+    /// Tries to execute a command on the fast path, and returns false if it needs the general path. The
+    /// command must have no attachments, and the gateway must not have rejected it or flagged it as a
+    /// possible resend.
     #[inline(always)]
     pub(crate) fn execute_plainly(
         &mut self,
@@ -53,13 +58,15 @@ impl Exchange {
         done.is_some()
     }
 
-    /// From rules 3 on these commands have the same rules. Faults are planted in the general path.
+    /// Whether the fast path is enabled. It implements the behaviour shared by rules versions 3 and later.
+    /// Test builds with planted faults disable it, because those faults are in the general path.
     #[inline(always)]
     pub(crate) fn uses_plain_path(&self) -> bool {
         self.rules.forgets_old_ids() && !self.is_general_only && !cfg!(lockstep_planted)
     }
 
-    /// The instrument and the price in ticks, if the instrument trades, is funded, and allows these [plain](is_plain) terms.
+    /// Returns the instrument and the price in ticks, provided that the instrument is in continuous trading,
+    /// checks funds, and accepts these [plain](is_plain) terms.
     #[inline(always)]
     fn allowed_terms(&self, terms: &Terms) -> Option<(&Instrument, i64)> {
         let instrument = self.instruments.near(terms.instrument)?;
@@ -75,7 +82,8 @@ impl Exchange {
     }
 }
 
-/// Whether these are the normalized terms of a limit order that shows all of its quantity, and has no minimum and no expiry.
+/// Whether these are the normalized terms of a limit order that shows all of its quantity, and has no minimum
+/// and no expiry.
 #[inline(always)]
 fn is_plain(terms: &Terms) -> bool {
     let unused =
@@ -89,16 +97,17 @@ fn stays(terms: &Terms) -> bool {
     matches!(terms.time_in_force, TimeInForce::Day | TimeInForce::GoodTillCancel)
 }
 
-/// The value of a buy with its highest fee, if that fits into 64 bits.
+/// The amount that a buy must reserve: its value plus the highest possible fee. Returns `None` on 64-bit
+/// overflow.
 #[inline(always)]
 fn funds(market: &MatchingTerms, fees: Fees, price: Price, qty: Qty) -> Option<i64> {
     let value = small_value(market, price, qty)?;
-    // Neither is below zero, and a division without a sign is shorter.
+    // Both operands are non-negative, and unsigned division takes fewer instructions.
     let fee = value.checked_mul(fees.highest().into())?.cast_unsigned() / MILLION.cast_unsigned();
     value.checked_add(fee.cast_signed())
 }
 
-/// What an open order withholds: so much of this balance.
+/// An open order's reservation: an amount, and the index of its balance in the cash table.
 #[derive(Clone, Copy)]
 struct Withheld {
     balance: usize,
@@ -106,7 +115,8 @@ struct Withheld {
 }
 
 impl Accounts {
-    /// A sell of shares withholds nothing of the quote currency. The side chooses without a branch, which the processor could not predict.
+    /// Computes an order's reservation. A sell of shares reserves zero in the quote currency. The amount is
+    /// selected without a branch, because the CPU cannot predict an order's side.
     #[inline(always)]
     fn withheld(
         &self,
@@ -130,7 +140,8 @@ impl Accounts {
                 && found.first_account == AccountId(0))
     }
 
-    /// The account, if its permission, limits, money and shares allow the request. `more`: what it would withhold beyond the present.
+    /// Returns the account if its permission, risk limits, money and shares allow the request. `more` is the
+    /// additional reservation that the request needs.
     #[inline(always)]
     fn allows(
         &self,
@@ -149,7 +160,7 @@ impl Accounts {
         if market.has_base() && { limits.position } != Qty(0) {
             position = self.checked_holding(market, number, Some(holding)).position;
         }
-        // Sums of a few numbers of 60 bits do not overflow.
+        // Require all values to fit in 60 bits, so that the sums below cannot overflow.
         let position = i64::try_from(position).ok()?;
         require!((position.unsigned_abs() | open_buys.0 | open_sells.0 | day_volume) >> 60 == 0);
         let added = request.open.0.wrapping_sub(request.before.unwrap_or_default().0);
@@ -159,7 +170,7 @@ impl Accounts {
         let reached = select(is_buy, long, short).wrapping_add(added.cast_signed());
         require!(market.has_base() || select(is_buy, 0, reached) <= 0);
         let volume = day_volume.wrapping_add(open_buys.0).wrapping_add(open_sells.0).wrapping_add(added);
-        // A limit of 0 is none: less one, it is the largest number.
+        // A limit of 0 means unlimited. Subtracting 1 wraps it to `u64::MAX`, so it needs no separate test.
         let is_within = |value: u64, limit: Qty| value.wrapping_sub(1) <= limit.0.wrapping_sub(1);
         require!(is_within(request.qty.0, limits.order_qty) && is_within(volume, limits.day_volume));
         require!(is_within(reached.max(1).cast_unsigned(), limits.position));
@@ -168,7 +179,8 @@ impl Accounts {
         Some(account)
     }
 
-    /// The open quantity and the number of open orders of a holding change by so much, and so does what is withheld.
+    /// Adds the signed deltas `qty` and `orders` to a holding's open quantity and order count, and moves
+    /// `more` from available to reserved.
     #[inline(always)]
     fn change_open(
         &mut self,

@@ -1,4 +1,6 @@
-//! New orders on the short path; see [`crate::new_order`] for the rules.
+//! New limit orders on the fast path, with the same result as [`crate::new_order`], which defines the rules.
+//! A day or good-till-cancel order that does not cross is written straight into the book. Any other accepted
+//! order goes to the regular matching code.
 
 use super::{funds, is_plain, require, stays};
 use crate::accounts::HoldingId;

@@ -1,5 +1,6 @@
-//! The sections of the ledger, since version 8: what the accounts and their balances are, which ids are used, and which holds are open.
-//! Since version 9 there is one for money that other clusters are to receive, and since version 10 one for accounts that have moved there.
+//! The ledger's snapshot sections. Snapshot version 8 has accounts, balances, idempotency keys and open
+//! holds. Version 9 adds cross-cluster transfers in flight, and version 10 adds accounts that have moved to
+//! other clusters.
 
 use super::{CashRecord, Flag, SnapshotError, read_section, write_section};
 use crate::accounts::Cash;
@@ -14,19 +15,21 @@ use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Participan
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
-    /// By number, without gaps.
+    /// Written in account id order without gaps, so the id is implicit.
     OpenedAccountRecord { participant: ParticipantId, name: AccountName, }
     AccountStatusRecord { account: AccountId, status: AccountStatus, overdraft: Overdraft, }
     ForgottenRecord { last: Seq, }
-    /// The oldest first. `reason` counts only if the request was refused.
+    /// An idempotency key; the oldest is written first. `reason` is meaningful only if the request was
+    /// rejected.
     UsedIdRecord { first: Seq, participant: ParticipantId, id: ClOrdId, fields: u64, amount: Money, kind: u8, refused: Flag, reason: RejectReason, leg: u8, }
-    /// By the number of the request.
+    /// An open hold. Sorted by the sequence number of the command that placed it.
     HoldRecord { first: Seq, session: SessionId, participant: ParticipantId, id: ClOrdId, fields: u64, debit: AccountId, credit: AccountId, currency: CurrencyId, amount: Money, expires: Nanos, }
-    /// By the account, with the one that stands for its cluster.
+    /// A moved account and the transit account of its new cluster. Sorted by account id.
     MovedAccountRecord { account: AccountId, via: AccountId, }
 }
 
-/// The `amount` of a refusal is an account number, with the [`RefusalDetail`] above it.
+/// For a rejected request, `UsedIdRecord::amount` holds an account id in its low bits and the
+/// [`RefusalDetail`] from this bit up.
 const DETAIL_SHIFT: u32 = u32::BITS;
 
 const DEFAULT_STATUS: (AccountStatus, Overdraft) = (AccountStatus::Open, Overdraft::Refused);
@@ -64,7 +67,7 @@ impl Exchange {
         self.write_holds(HoldKind::Transfer, to)
     }
 
-    /// Money for other clusters has the same records as holds.
+    /// Writes the cross-cluster transfers in flight, in the same record format as holds.
     pub(super) fn write_sent_money(&self, to: &mut impl Write) -> io::Result<()> {
         self.write_holds(HoldKind::Sent, to)
     }
@@ -85,7 +88,8 @@ impl Exchange {
 
     fn write_holds(&self, kind: HoldKind, to: &mut impl Write) -> io::Result<()> {
         let mut holds: Vec<&Hold> = self.ledger.holds.iter().filter(|hold| hold.kind == kind).collect();
-        // One command can send the money of several accounts on.
+        // One command can create several holds, for example by forwarding money for several accounts, so
+        // break ties by participant and id.
         holds.sort_unstable_by_key(|hold| (hold.first, hold.participant, hold.id));
         write_section(
             to,
@@ -109,7 +113,7 @@ impl Exchange {
         )
     }
 
-    /// Balances of trading accounts are restored before.
+    /// Restores the ledger. Configured accounts and their balances must already have been restored.
     pub(super) fn read_ledger(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
         read_section(from, "opened accounts", |OpenedAccountRecord { participant, name }| {
             self.accounts.participant(participant)?;

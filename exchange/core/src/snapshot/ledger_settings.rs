@@ -1,4 +1,4 @@
-//! The ledger's sections of version 11.
+//! The snapshot sections for the ledger's settings, added in snapshot version 11.
 
 use super::{Flag, SnapshotError, read_record, read_section, write_section};
 use crate::exchange::Exchange;
@@ -10,15 +10,15 @@ use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, ParticipantId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
-    /// What is incoming follows from the holds.
+    /// A balance's bounds. `Bounds::incoming` is not stored, because it is recomputed from the holds.
     BoundsRecord { account: AccountId, currency: CurrencyId, lowest: Money, highest: Money, }
-    /// By participant and id; only for holds that have any of this.
+    /// Extra fields of a hold, written only if any differs from its default. Sorted by participant and id.
     HoldDetailsRecord { participant: ParticipantId, id: ClOrdId, number: u8, label: Label, is_bounded: Flag, }
     RightsRecord { participant: ParticipantId, rights: LedgerRights, }
     LinkRecord { via: AccountId, link: LinkState, }
     MovesRecord { account: AccountId, currency: CurrencyId, moves: u32, }
     RebookedRecord { participant: ParticipantId, id: ClOrdId, amount: Money, }
-    /// `length` bytes of the string follow it.
+    /// A header, followed by a string of `length` bytes.
     StringRecord { participant: ParticipantId, length: u8, }
     MovementRecord { id: ClOrdId, fields: u64, }
 }

@@ -1,4 +1,4 @@
-//! The sections of version 11 about instruments' terms, fees, and what operators have set for customers.
+//! The snapshot sections for instrument terms, fees and customer settings, added in snapshot version 11.
 
 use super::{Flag, SnapshotError, read_record, read_section, write_section};
 use crate::exchange::Exchange;
@@ -12,7 +12,7 @@ use wire::{AccountId, AttachmentBuffer, Attachments, InstrumentId, OrderId, Part
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
-    /// `length` bytes of attachments follow it.
+    /// A header, followed by the instrument's terms as `length` bytes of attachments.
     MarketRecord {
         instrument: InstrumentId,
         length: u16,
@@ -123,7 +123,8 @@ impl Exchange {
 
     fn restore_market(&mut self, id: InstrumentId, bytes: &[u8]) -> Option<()> {
         let terms = self.instruments.get(id)?.terms;
-        // The orders are on their ladders already.
+        // The grid must equal the instrument's tick, because the orders have already been restored with
+        // ladder keys based on that tick.
         let market =
             MarketTerms::read(Attachments::read(bytes)?).filter(|market| market.grid == { terms.tick })?;
         let base_digits = base_digits(&terms, market.base, &self.accounts)?;

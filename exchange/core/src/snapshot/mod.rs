@@ -1,5 +1,6 @@
-//! The binary encoding of the whole state: sections of records with a fixed layout, in an order that depends on the state alone. Two
-//! exchanges with the same state write the same bytes, whatever their memory layout and capacity.
+//! The binary encoding of the whole state: sections of records with a fixed layout, in an order that depends
+//! on the state alone. Two exchanges with the same state write the same bytes, whatever their memory layout
+//! and capacity.
 //!
 //! The crate `engine` writes snapshot files, which contain more than the state.
 
@@ -25,22 +26,24 @@ use wire::{
 };
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The latest version of the encoding. Each version adds sections to the one before. A state is written in the oldest version that can
-/// hold all of it, so that its digest does not change from build to build.
+/// The latest version of the encoding. Each version adds sections to the previous one. A state is written in
+/// the oldest version that can represent it, so that its digest does not change between builds.
 ///
-/// - 1: everything up to trades
-/// - 2: what sessions' clients have received
-/// - 3: verification of participants, permissions of accounts
+/// - 1: accounts, instruments, sessions, orders and trades
+/// - 2: sessions' delivery state
+/// - 3: participant verification, account permissions
 /// - 4: cancel on disconnect
 /// - 5: drop copies
 /// - 6: instrument, side and filled amount of closed orders
-/// - 7: the state of rules 2: begin of the day, CompIDs and number resets of sessions, the events that reported executions
-/// - 8: the state of rules 3: when ClOrdIDs were used, and what is known of forgotten ones; the ledger
-/// - 9: the state of rules 4: sessions that were moved, money for other clusters
-/// - 10: the state of rules 5: accounts that have moved to other clusters
-/// - 11: the state of rules 6: corridors and calls, what market buys withhold, attachments, dead man's and kill switches, API keys; the
-///   ledger's bounds, rights and links; base assets, tick tables, fees, and what operators have set for customers
-/// - 12: the state of rules 7: proposals, customers with their terms and names, debts, holdings that were freed
+/// - 7 (rules version 2): start of the trading day, sessions' CompIDs and sequence resets, the events that
+///   reported executions
+/// - 8 (rules version 3): when ClOrdIDs were used, their eviction watermark, the ledger
+/// - 9 (rules version 4): reassigned sessions, cross-cluster transfers
+/// - 10 (rules version 5): accounts that have moved to other clusters
+/// - 11 (rules version 6): corridors and auction calls, market buys' reservations, attachments, dead man's
+///   and kill switches, API keys; the ledger's bounds, rights and links; base assets, tick tables, fees, and
+///   customer settings
+/// - 12 (rules version 7): proposals, customers with their terms and name prefixes, debts, freed holdings
 pub const SNAPSHOT_VERSION: u32 = 12;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
@@ -52,24 +55,25 @@ pub enum SnapshotError {
     /// The bytes cannot be read, or end too early.
     #[error("the snapshot cannot be read: {0}")]
     Io(#[from] io::Error),
-    /// The bytes are something else.
+    /// The data does not start with the magic bytes of an exchange snapshot.
     #[error("these bytes are not a snapshot of an exchange")]
     Foreign,
-    /// Another release has written them.
+    /// This build does not support the snapshot's version.
     #[error(
         "the snapshot has version {found}, this build reads {OLDEST_SNAPSHOT_VERSION} to {SNAPSHOT_VERSION}"
     )]
     Version {
-        /// Their version.
+        /// The snapshot's version.
         found: u32,
     },
     /// A record is invalid.
     #[error("a record of the section `{section}` is invalid")]
     Record {
-        /// Its section.
+        /// The section that contains the invalid record.
         section: &'static str,
     },
-    /// It was taken with other limits before rules 4: this engine would reject orders that the cluster accepted, or the other way round.
+    /// The snapshot predates rules version 4 and was taken with different limits. This engine would reject
+    /// orders that the cluster accepted, or vice versa.
     #[error(
         "the snapshot was taken with the limit `{name}` at {taken}, this engine has {granted}: every engine of a history needs the \
          same limit, so restore it in the configuration"
@@ -77,9 +81,9 @@ pub enum SnapshotError {
     OtherLimits {
         /// The field of [`Limits`].
         name: &'static str,
-        /// Its value then.
+        /// The limit's value in the snapshot.
         taken: u32,
-        /// Its value here.
+        /// The limit's value in this engine.
         granted: u32,
     },
     /// The restored state violates an invariant.
@@ -120,21 +124,21 @@ records! {
     ForgottenRecord { up_to: Seq, any: Flag, }
     UseRecord { used_at: Seq, }
     LostIdRecord { order: OrderId, }
-    /// By number.
+    /// A session's latest reassignment. Sorted by session id.
     MovedSessionRecord { session: SessionId, by: Seq, at: Nanos, }
     DropCopyRecord { session: SessionId, scope: MassScope, subject: u32, }
     PartyRecord { order: OrderId, session: SessionId, account: AccountId, holding: u32, cl_ord_id: ClOrdId, rate: i32, fee: Money, }
     TradeRecord { trade: TradeId, instrument: InstrumentId, busted: Flag, price: Price, qty: Qty, buyer: PartyRecord, seller: PartyRecord, }
 }
 
-// Behind the macro that it uses.
+// These modules must be declared after the `records!` macro, which they use.
 mod ledger;
 mod ledger_settings;
 mod markets;
 mod rules_6;
 mod rules_7;
 
-/// A boolean with two valid values.
+/// A one-byte boolean. Any value other than 0 or 1 fails to decode.
 #[derive(Clone, Copy, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(u8)]
 enum Flag {

@@ -41,7 +41,8 @@ impl Exchange {
             if !{ head.rules }.limits_are_in_the_log() {
                 return Err(SnapshotError::OtherLimits { name, taken, granted });
             }
-            // They belong to the history. What only reserves memory is this engine's own.
+            // The snapshot's limits came from the log, so they override the configuration. Keep only this
+            // engine's preallocation sizes.
             let Limits { levels, events_reserved, .. } = exchange.limits;
             drop(exchange);
             let limits = Limits { levels, events_reserved, ..head.limits };
@@ -257,7 +258,8 @@ impl Exchange {
         })
     }
 
-    /// Orders join their queues in the written order. Their ClOrdIDs refer to them, so those follow.
+    /// Restores the orders in the order written, which preserves their time priority. The ClOrdIDs are
+    /// restored afterwards, because they refer to the orders.
     fn restore_orders(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
         let mut slots: HashMap<OrderId, Slot, FxBuildHasher> = HashMap::default();
         read_section(from, "orders", |record: OrderRecord| {
@@ -315,7 +317,8 @@ impl Exchange {
             }
             Some(())
         })?;
-        // Under rules 3, the last ClOrdID of an ended order may be forgotten before others of it.
+        // Dangling redirects are valid since rules version 3: a closed order's last ClOrdID may be evicted
+        // before a ClOrdID that redirects to it.
         if self.cl_ord_ids.link_redirects() || self.rules.forgets_old_ids() {
             Ok(())
         } else {

@@ -1,4 +1,4 @@
-//! The sections of version 11.
+//! Snapshot sections for the state of rules version 6, added in snapshot version 11.
 
 use super::{Flag, SnapshotError, read_record, read_section, write_section};
 use crate::calls::RunningCall;
@@ -45,13 +45,13 @@ records! {
         delay: Nanos,
     }
 
-    /// By number.
+    /// An API key. Keys are written in id order, so the id is implicit.
     KeyRecord {
         participant: ParticipantId,
         state: ApiKey,
     }
 
-    /// One whose own kill switch is on.
+    /// A participant whose own kill switch is on.
     StoppedRecord {
         participant: ParticipantId,
     }
@@ -70,9 +70,9 @@ records! {
         is_suspended: Flag,
     }
 
-    /// `length` bytes of attachments follow it.
+    /// A header, followed by `length` bytes of attachments.
     EchoRecord {
-        // Of the order, or of the trade.
+        // The order id or the trade id, depending on the section.
         number: u64,
         side: Side,
         length: u16,
@@ -95,7 +95,8 @@ fn write_echoes(
     Ok(())
 }
 
-/// `each` returns `None` if there is no such user.
+/// Reads a section of attachments. `each` assigns them to their order or trade, and returns `None` if that
+/// does not exist.
 fn read_echoes(
     from: &mut impl Read,
     echoes: &mut Echoes,
@@ -114,7 +115,8 @@ fn read_echoes(
 }
 
 impl Exchange {
-    /// These sections come before the orders, which keys own.
+    /// Writes the API keys and session tokens. These sections precede the orders, because an API key can own
+    /// orders.
     pub(super) fn write_keys(&self, to: &mut impl Write) -> io::Result<()> {
         let keys = &self.sessions.keys;
         write_section(

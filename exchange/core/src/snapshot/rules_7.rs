@@ -1,4 +1,4 @@
-//! The sections of version 12.
+//! Snapshot sections for the state of rules version 7, added in snapshot version 12.
 
 use super::{Flag, SnapshotError, read_section, write_section};
 use crate::exchange::Exchange;
@@ -19,11 +19,12 @@ records! {
     CreatedKeysRecord { participant: ParticipantId, since: Nanos, count: u32, }
     PassedBatchRecord { session: SessionId, token: u64, }
     WatchedBuysRecord { instrument: InstrumentId, reported: Qty, next_check: Nanos, }
-    /// An instrument that is protected by quantity, with the state of its group.
+    /// An instrument with a market maker's quantity limits, and the counters of its protection group.
     MemberRecord { participant: ParticipantId, session: SessionId, instrument: InstrumentId, group: u16, state: GroupState, }
 }
 
-/// `None` if a record has replaced another one.
+/// Rejects duplicate records: takes the result of a map insertion, and returns `None` if the key already
+/// existed.
 fn once<T>(before: Option<T>) -> Option<()> {
     before.map_or(Some(()), |_| None)
 }

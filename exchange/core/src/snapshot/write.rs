@@ -21,7 +21,8 @@ use wire::extension::LastReport;
 use wire::{AccountId, Incarnation, InstrumentId, Nanos, NodeId, ParticipantId, SessionId};
 use zerocopy::IntoBytes;
 
-/// A closed order, unless a snapshot of version 5 or older has lost its instrument.
+/// The details of a closed order. Returns `None` for other ClOrdIDs, and for orders restored from snapshot
+/// version 5 or older, which lacks the details.
 fn closed_order(used: &UsedClOrdId) -> Option<(ClosedOrder, FilledAmount)> {
     match used.state {
         ClOrdIdState::Closed(order) if order.instrument != InstrumentId(0) => Some((order, used.filled())),
@@ -181,7 +182,8 @@ impl Exchange {
         )
     }
 
-    /// What is known of forgotten ClOrdIDs, and when the others were used.
+    /// Writes the ClOrdID eviction state: the watermark, when each stored ClOrdID was used, and which orders
+    /// have lost one.
     fn write_forgotten(&self, to: &mut impl Write) -> io::Result<()> {
         let Forgotten { up_to, any } = self.cl_ord_ids.forgotten;
         write_section(to, std::iter::once(ForgottenRecord { up_to, any: any.into() }))?;
@@ -342,7 +344,8 @@ impl Exchange {
         )
     }
 
-    /// Only what differs from the defaults, but every permission that an account has for a single instrument.
+    /// Writes the verifications and account-wide permissions that differ from the defaults, and all
+    /// per-instrument permissions.
     fn write_permissions(&self, to: &mut impl Write) -> io::Result<()> {
         let accounts = &self.accounts;
         let participants = (0..).map(ParticipantId).zip(accounts.participants.iter());

@@ -1,8 +1,9 @@
-//! Opens a logger's journals, and deals with their damage (`docs/internals/protocol.md`).
+//! Opens a logger's journals and recovers from damage (see `docs/internals/protocol.md`).
 //!
-//! Damage between intact records is repaired from other copies, and the logger takes no part until then: it keeps its incarnation, and
-//! never shows a shorter log than it has acknowledged. If the damage may include the end, or no copy is intact, the incarnation ends,
-//! on the disk first, and the damaged segment and all later ones are set aside.
+//! A logger must never vote with a log that is shorter than what it has acknowledged. Damage between intact
+//! records is repaired from other copies before the logger joins the cluster, so it keeps its incarnation
+//! (its voting identity). If the damage may extend to the end of the log, or no intact copy exists, the
+//! logger first durably ends its incarnation. It then sets aside the damaged segment and all later ones.
 
 use crate::promise_store::{IncarnationEnd, PromiseStore, end_incarnation};
 use anyhow::Context;
@@ -11,16 +12,19 @@ use journal::{Damage, Expected, Journal, JournalError, Opened, Options, Progress
 use std::ops::ControlFlow;
 use std::path::Path;
 
-/// One damage can hide another. A disk with more than this many is broken.
+/// Setting damaged segments aside can reveal more damage. After this many rounds, the disk is considered
+/// broken.
 const MAX_DAMAGES: usize = 8;
 
-/// A journal is opened at most so often: once more after each repaired segment.
+/// The maximum number of attempts to open a journal. Each repaired segment takes one more attempt.
 const MAX_OPENINGS: usize = 10_000;
 
-/// Opens a journal. `others` is the number of other loggers in the cluster. `repair` returns whether it has repaired a segment.
+/// Opens a journal, repairing or setting aside damaged segments. `others` is the number of other loggers in
+/// the cluster. `repair` returns whether it has repaired a segment.
 ///
 /// # Errors
-/// Those of [`Journal::open`]. Damage is one only without other loggers; then nothing is moved.
+/// See [`Journal::open`]. Unrepairable damage is an error if there are no other loggers; nothing is moved in
+/// that case.
 pub fn open_journal(
     dir: &Path,
     options: &Options,
@@ -68,19 +72,20 @@ pub fn open_journal(
     anyhow::bail!("{} is damaged in more than {MAX_OPENINGS} places: replace the disk", dir.display());
 }
 
-/// What has become of damage that a starting logger found.
+/// How damage found at startup was resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resolution {
-    /// The journal is whole again.
+    /// The damage was repaired without losing records.
     Repaired,
-    /// The caller must cut the journal before the damage.
+    /// The damage could not be repaired. The caller must truncate the journal before it.
     GivenUp,
 }
 
-/// Repairs damage, or else ends the incarnation, before the log may be cut.
+/// Tries to repair damage. If that is impossible for the frame log, durably ends the logger's incarnation so
+/// that the caller can safely truncate the log.
 ///
 /// # Errors
-/// Those of `repair`, after which nothing is changed; or the end of the incarnation cannot be stored.
+/// `repair` fails, in which case nothing is changed, or the end of the incarnation cannot be stored.
 pub fn resolve_damage(
     stream: Stream,
     repair: impl FnOnce() -> anyhow::Result<bool>,
@@ -100,10 +105,11 @@ pub fn resolve_damage(
     Ok(Resolution::GivenUp)
 }
 
-/// Appends the frames that stand before the damage in a segment that was set aside. If a majority is damaged, they may be the last copy.
+/// Re-appends the intact frames that precede the damage in a segment that was set aside. If a majority of the
+/// loggers is damaged, these may be the last copies.
 fn take_back(log: &mut Journal, options: &Options, aside: &SetAside) -> Result<(), JournalError> {
     let expected = Expected { cluster: Some(options.cluster), stream: Some(options.stream) };
-    // The scan ends at the damage, in one way or another.
+    // Ignore the result: the scan is expected to stop or fail when it reaches the damage.
     let _ = journal::scan(&aside.into, expected, log.next(), &mut |seen| match log.append(seen.message) {
         Ok(()) => ControlFlow::Continue(()),
         Err(_) => ControlFlow::Break(()),
@@ -111,7 +117,7 @@ fn take_back(log: &mut Journal, options: &Options, aside: &SetAside) -> Result<(
     log.sync_now().map(drop)
 }
 
-/// What the operator of a single logger can do about damage.
+/// Advice for the operator when the cluster's only logger has a damaged journal.
 const RESTORE_FROM_BACKUP: &str = "this is the cluster's only logger, so no other one holds what is damaged here: use `lockstep restore` with a backup, or put a whole copy \
      of the directory back. (To begin again without its history, set the node's whole directory aside.) Nothing was changed";
 

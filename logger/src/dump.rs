@@ -9,7 +9,7 @@ use std::path::Path;
 /// Why a dump ended early. The printed lines are valid.
 #[derive(Debug, thiserror::Error)]
 pub enum DumpError {
-    /// The journal cannot be read from here on.
+    /// The rest of the journal cannot be read.
     #[error(transparent)]
     Journal(#[from] JournalError),
     /// The lines cannot be written.
@@ -20,13 +20,14 @@ pub enum DumpError {
 /// A summary of the printed lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DumpSummary {
-    /// The content of the journal.
+    /// Whether the journal holds frames or events.
     pub stream: Stream,
-    /// Lines, one for each record.
+    /// The number of lines printed, one per record.
     pub lines: u64,
     /// Bytes of an incomplete record at the end of the journal; 0 if the dump ended before it.
     pub torn_bytes: u64,
-    /// The last requested number that lies before the journal's own segments, if any does.
+    /// If the requested range starts before the first live segment, the last sequence number that was
+    /// omitted.
     pub left_out_upto: Option<u64>,
 }
 

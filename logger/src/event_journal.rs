@@ -1,7 +1,11 @@
-//! The journal of events, from which followers and gateways are served. It holds only events of committed frames.
+//! Writes the event journal, from which followers and gateways recover events.
 //!
-//! Events come from the hot engine ([`EventSources`]). Older ones are not there: they are fetched from the other journals and their archives,
-//! or computed from the log.
+//! Engines publish speculatively, so an event is stored only once its originating command is committed and
+//! present in this logger's log. Until then it waits in the subscription. An ordinary failover therefore
+//! never invalidates a stored event.
+//!
+//! Live events come from the hot engine (see [`EventSources`]). Events that are too old to be retransmitted
+//! are fetched from other loggers' journals and archives, or regenerated from the log.
 
 use crate::event_sources::EventSources;
 use crate::frame_log::CauseStatus;
@@ -14,41 +18,42 @@ use journal::JournalError;
 use node::SessionNames;
 use wire::{Epoch, Event, FrameError, Nanos, Outbound, Position};
 
-/// A missing event is requested in the stream for this time before it is fetched.
+/// How long to wait for the retransmission of a missing event before fetching it from another journal.
 const FETCH_AFTER: Nanos = Nanos::SECOND;
-/// A request without any event is repeated after this time.
+/// How long to wait before retrying a fetch that returned no events.
 const RETRY_AFTER: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// How often the source is polled while it has no event.
+/// How often to poll a fetch that is waiting for data.
 const FETCH_POLL_INTERVAL: Nanos = Nanos::MILLI;
-/// Events that are taken from the source in a cycle.
+/// The maximum number of fetched events to process per duty cycle.
 const MAX_FETCHED_PER_CYCLE: usize = 256;
 
-/// The journal, and the stream from which it is written.
+/// The event journal and the subscription that feeds it.
 #[derive(Debug)]
 pub(crate) struct EventJournal<S, L> {
     journal: L,
     stream: S,
     sources: EventSources,
-    /// The journals of the other loggers, archives included.
+    /// Fetches events that the stream cannot retransmit, from the other loggers' journals and archives.
     source: Box<dyn EventSource>,
-    /// When the source is polled next; `None` while the events come from the stream.
+    /// When to poll the fetch in progress. `None` while events come from the live stream.
     fetching: Option<Nanos>,
-    /// The next request to the source is not sent before.
+    /// The earliest time at which another fetch may start.
     next_fetch_at: Nanos,
     names: SessionNames,
     epoch: Epoch,
     /// Whether the last stored event is known to belong to the epoch's history.
     is_verified: bool,
-    /// Events that were dropped: the history does not hold their cause, or the bytes are no event.
+    /// The number of events dropped because they were malformed or their originating command is not in the
+    /// log.
     void_count: u64,
     log_rate_limit: LogRateLimit,
 }
 
 /// Why an event was not appended.
 enum AppendError {
-    /// The frame that caused it is missing or not committed. The event waits.
+    /// The originating command has not been received or committed yet. The event must be retried later.
     Pending,
-    /// This is not the event of that number.
+    /// The event is malformed, out of sequence, or comes from a command that is not in this history.
     Void(String),
     NoRoom(JournalError),
     Failed(JournalError),
@@ -61,7 +66,8 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         source: Box<dyn EventSource>,
         names: SessionNames,
     ) -> Self {
-        // No event is stored before the leader reports its cause as committed.
+        // Do not wake up for each event: it cannot be stored until the leader reports its command as
+        // committed.
         stream.set_wakeups(false);
         sources.apply(&mut stream);
         Self {
@@ -79,8 +85,9 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         }
     }
 
-    /// Follows the events of another epoch. The causes of all stored events were committed, so this epoch has them too,
-    /// unless a power cut has taken frames that were committed unsynced. That is checked first.
+    /// Subscribes to a new epoch's events. Stored events come from committed commands, so they normally
+    /// remain valid. A power cut can lose frames that were committed but not synced, however, so the
+    /// journal's tail is verified before anything is appended.
     pub(crate) fn begin_epoch(&mut self, epoch: Epoch) {
         self.epoch = epoch;
         self.sources.handle_epoch();
@@ -89,14 +96,14 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         self.stream.begin_session(self.names.of(StreamKind::Events, epoch), self.journal.next());
     }
 
-    /// Handles a message of the control group.
+    /// Updates the event sources if a control message changes the hot engine or the dispute state.
     pub(crate) fn handle_message(&mut self, message: &Message) {
         if self.sources.handle_message(message) {
             self.sources.apply(&mut self.stream);
         }
     }
 
-    /// The next poll reads the stream: more may be committed.
+    /// Makes the next poll read the stream. Call this when the commit position may have advanced.
     pub(crate) fn schedule_read(&mut self) {
         self.stream.schedule_read();
     }
@@ -106,7 +113,8 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         self.is_verified.then_some(self.epoch)
     }
 
-    /// Drops events from the end until the cause of the last one is committed.
+    /// Truncates trailing events whose originating commands the history has lost. Returns 0 if that cannot be
+    /// decided yet.
     fn verify_tail(&mut self, status_of: &dyn Fn(Position) -> CauseStatus) -> anyhow::Result<usize> {
         let end = self.journal.next() - 1;
         let mut last = end;
@@ -133,7 +141,8 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         Ok(1)
     }
 
-    /// Stores the received events whose causes are committed. The others wait in the stream.
+    /// Stores the received events whose originating commands are committed. The others stay in the
+    /// subscription.
     pub(crate) fn poll(
         &mut self,
         now: Nanos,
@@ -176,8 +185,8 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             }
             Some(AppendError::Void(what)) => {
                 self.void_count += 1;
-                // The right event of this number is in the same session. Now and then the received one is dropped and
-                // requested again.
+                // The correct event with this number is available in the same stream session. Resubscribe, at
+                // a limited rate, to drop the bad copy and request it again.
                 if self.log_rate_limit.is_due(now) {
                     tracing::error!(epoch = %self.epoch, void = self.void_count, "{what}; an engine sends events that do not belong to the history");
                     self.begin_epoch(self.epoch);
@@ -188,14 +197,15 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         Ok(work)
     }
 
-    /// Whether the stream has not brought the next event for so long that the other loggers may have archived it.
+    /// Whether to start a fetch: the next event has been missing for so long that the other loggers may have
+    /// archived it.
     fn is_archived_elsewhere(&self, now: Nanos) -> bool {
         let is_missing = self.stream.missing_since().is_some_and(|since| now.since(since) >= FETCH_AFTER);
         is_missing && now >= self.next_fetch_at
     }
 
-    /// Takes events from the other loggers' journals. They are checked like those of the stream, to which this returns at their
-    /// end.
+    /// Starts or continues fetching events from the other loggers' journals, and validates them like live
+    /// events. Switches back to the live stream when the fetch ends.
     fn fetch(&mut self, now: Nanos, status_of: &dyn Fn(Position) -> CauseStatus) -> anyhow::Result<usize> {
         let next = Outbound(self.journal.next());
         if self.fetching.is_none() {
@@ -224,7 +234,8 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             match appended {
                 Ok(()) => {
                     source.advance();
-                    // More may be archived than one request brings.
+                    // This fetch is making progress, so allow another right away: one request may not cover
+                    // everything that is archived.
                     self.next_fetch_at = now;
                 }
                 Err(AppendError::Pending) => return Ok(work),

@@ -1,6 +1,7 @@
-//! From whom a journal takes events: from the hot engine, and from the other loggers.
+//! Chooses where the event journal gets its events: from the hot engine and the other loggers.
 //!
-//! Its successor publishes too, and may be the one of the two that is wrong. What a journal has stored stays for good.
+//! The hot engine's successor publishes too, but is used only as a last resort. It could be the engine that
+//! has diverged, and journaled events are permanent.
 
 use bus::Subscription;
 use cluster::{Disputes, HotEngine, Message};
@@ -8,13 +9,13 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use wire::NodeId;
 
-/// What a logger knows of the engines.
+/// Tracks the hot engine and open disputes, which determine the acceptable sources of events.
 #[derive(Debug)]
 pub(crate) struct EventSources {
     engines: BTreeMap<NodeId, SocketAddr>,
     loggers: Vec<SocketAddr>,
     hot: Option<HotEngine>,
-    /// The next message counts whatever its term.
+    /// Whether to accept the next `HotEngine` announcement even if its term is not higher.
     is_outdated: bool,
     disputes: Disputes,
     is_last_resort: bool,
@@ -32,12 +33,13 @@ impl EventSources {
         }
     }
 
-    /// Another epoch has begun. If the supervisors began with an empty control log, its terms begin at 1 again.
+    /// Marks the known hot engine as stale at the start of an epoch, because terms restart at 1 if the
+    /// supervisors have lost their control log.
     pub(crate) fn handle_epoch(&mut self) {
         self.is_outdated = true;
     }
 
-    /// Returns whether the sources may have changed.
+    /// Processes `HotEngine` and `Disputes` messages. Returns whether the sources may have changed.
     pub(crate) fn handle_message(&mut self, message: &Message) -> bool {
         match message {
             Message::HotEngine(hot) => {
@@ -54,17 +56,20 @@ impl EventSources {
         }
     }
 
-    /// Sets whether the other engines are asked too. Returns whether that is a change.
+    /// Sets whether retransmit requests also go to engines that are not hot. Returns whether the setting
+    /// changed.
     ///
-    /// That is for an event that neither the hot engine nor a logger has had for a second: an engine that began with a snapshot lacks
-    /// the events before it. By then the engines have compared their digests many times.
+    /// This is enabled when neither the hot engine nor any logger has supplied an event for a second, as can
+    /// happen if the hot engine started from a later snapshot. By then the engines have compared digests many
+    /// times, so a divergence would be known.
     pub(crate) fn set_last_resort(&mut self, is_last_resort: bool) -> bool {
         std::mem::replace(&mut self.is_last_resort, is_last_resort) != is_last_resort
     }
 
-    /// Restricts the subscription to these sources.
+    /// Restricts the subscription to the hot engine's live events, and sets where it sends retransmit
+    /// requests.
     pub(crate) fn apply(&self, stream: &mut impl Subscription) {
-        // No engine has the number 0.
+        // No engine has node id 0, so no live events are accepted until the hot engine is known.
         let hot = self.hot.map_or(NodeId(0), |hot| hot.engine);
         let asks_all = self.is_last_resort && self.disputes.open.is_none();
         let others = self.engines.iter().filter(|(engine, _)| asks_all && **engine != hot);

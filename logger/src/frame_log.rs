@@ -1,4 +1,13 @@
-//! The write-ahead log: follows the session of one epoch, and truncates the log where it differs from that epoch's history.
+//! Replicates the leader's sequenced stream into the write-ahead log, much as a Raft follower does.
+//!
+//! The log accepts frames only from the stream session of the promised epoch. Each frame's hash chain must
+//! continue the local log. If it does not, the logger rewinds its subscription to find the last common frame
+//! and truncates the conflicting suffix. Frames known to be committed are copied aside before they are
+//! truncated.
+//!
+//! Nothing is acknowledged until the log contains the epoch's `EpochStart`, whose chain hash proves that the
+//! whole prefix matches the leader's. A logger that is far behind fetches frames in bulk from its peers and
+//! applies the same checks.
 
 use crate::log::{AsHistory, Log};
 use crate::log_rate_limit::LogRateLimit;
@@ -17,46 +26,47 @@ use std::net::SocketAddr;
 use wire::command::AdoptedHistory;
 use wire::{Command, Epoch, Frame, FrameError, Nanos, Position, Seq};
 
-/// The log, the stream from which it is written, and this logger's promise.
+/// The write-ahead log, the subscription that feeds it, and the acceptor that enforces this logger's promise.
 #[derive(Debug)]
 pub(crate) struct FrameLog<S, L> {
     log: L,
     stream: S,
-    /// Decides when frames are applied from the other loggers' logs instead.
+    /// Decides when to fetch frames from other loggers instead of reading the live stream.
     catch_up: CatchUp,
     acceptor: Acceptor,
     names: SessionNames,
-    /// The last position that the leader has reported as stamped.
+    /// The end of the leader's log, according to its last heartbeat.
     stamped: Position,
-    /// The highest position that is known to be committed. The log may not hold it.
+    /// The cluster's highest known commit position, which may be ahead of the local log.
     committed: Position,
-    /// The highest position of this log that is known to be committed, if the log still holds it.
+    /// The highest local position known to be committed. It can be stale after a truncation, so check that
+    /// the log still contains it before use.
     held_committed: Position,
-    /// The last position before the followed epoch.
+    /// The last position that the current epoch adopted from earlier epochs.
     parent: Position,
     log_rate_limit: LogRateLimit,
 }
 
-/// What is known of a frame that caused an event.
+/// The commit status of the frame from which an event originated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CauseStatus {
-    /// The log holds it, and it is committed.
+    /// The frame is in the log and committed.
     Committed,
-    /// It may still be received or committed.
+    /// The frame may still arrive or commit.
     Pending,
-    /// The history has another frame there.
+    /// The frame was discarded: the current history has a different one at that sequence number.
     Void,
 }
 
 /// Why a frame was not appended.
 enum AppendError {
-    /// The log differs from the session's history before frame `at`: subscribe again from `from` on.
+    /// The local log diverges from the leader's somewhere before frame `at`. Resubscribe starting at `from`.
     Diverged { from: Seq, at: Seq },
-    /// The disk is full. The append is tried again.
+    /// The disk is full. The append will be retried.
     NoRoom(JournalError),
-    /// The frame belongs to no history that this logger may follow.
+    /// The frame is malformed, or the acceptor rejected it.
     Refused(String),
-    /// The process has to end.
+    /// A fatal error. The process must exit.
     Failed(anyhow::Error),
 }
 
@@ -76,7 +86,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         }
     }
 
-    /// A candidate requests a promise. Once it is given, no frame of an earlier session is applied.
+    /// Handles a candidate's request for a promise. Granting it stops the logger from accepting frames from
+    /// earlier leaders.
     pub(crate) fn handle_prepare(&mut self, epoch: Epoch, nonce: u64) -> PrepareOutcome {
         let promised = self.acceptor.handle_prepare(epoch, nonce);
         if self.acceptor.session().is_none() {
@@ -86,15 +97,16 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         promised
     }
 
-    /// Takes a leader's heartbeat. Gives the session of a new epoch; its promise must be on the disk before
-    /// [`FrameLog::subscribe`].
+    /// Updates the commit position from a leader's heartbeat. If the heartbeat starts a new epoch, returns
+    /// the session to follow; the caller must persist its promise before calling [`FrameLog::subscribe`].
     pub(crate) fn handle_leading(&mut self, leading: &LeaderHeartbeat) -> Option<SessionStart> {
         let LeaderHeartbeat { epoch, nonce, parent, .. } = *leading;
         let listen = self.acceptor.handle_leader(epoch, nonce, parent, &AsHistory(&self.log));
         let promise = Promise { epoch, nonce };
         if self.acceptor.session() == Some(epoch) && self.acceptor.promise() == promise {
             (self.stamped, self.parent) = (leading.last, parent);
-            // A history that has lost committed frames counts from its own commits.
+            // The commit position normally only advances. If the new epoch starts below it, the cluster has
+            // lost committed frames, so adopt the new leader's position even if it is lower.
             let is_lost = self.committed.epoch < epoch && self.committed.seq > parent.seq;
             if leading.committed.seq > self.committed.seq || is_lost {
                 self.committed = leading.committed;
@@ -114,12 +126,13 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         self.held_committed
     }
 
-    /// Takes that position over from the last process.
+    /// Restores the local commit position that the previous process saved.
     pub(crate) fn set_held_committed(&mut self, position: Position) {
         self.held_committed = position;
     }
 
-    /// Follows the session. Missing frames are requested at once, or fetched in bulk if there are many.
+    /// Starts following the promised epoch, sending retransmit requests to the `repair` addresses. Missing
+    /// frames are requested immediately, or fetched in bulk if there are many.
     pub(crate) fn subscribe(&mut self, now: Nanos, repair: Vec<SocketAddr>) {
         self.stream.set_repair_sources(repair);
         if let Some(next) = self.acceptor.next_expected() {
@@ -130,8 +143,9 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         }
     }
 
-    /// The position up to which frames may be fetched: the committed ones, and then the rest of what the epoch has adopted. A new leader
-    /// may know of no commit, and need this logger for its first one.
+    /// Returns how far a bulk fetch may go: first to the commit position, then to the epoch's parent. The
+    /// second step is needed because a new leader may know of no commits yet and depend on this logger for
+    /// its first.
     fn fetch_target(&self, next: Seq) -> Position {
         if next > self.committed.seq && self.parent.seq > self.committed.seq {
             self.parent
@@ -140,7 +154,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         }
     }
 
-    /// Takes frames from the stream or the other loggers' logs, as [`CatchUp`] decides. Both are checked alike.
+    /// Runs [`CatchUp`], which switches between the live stream and bulk fetches from other loggers. Fetched
+    /// frames get the same checks as live ones.
     fn poll_catch_up(
         &mut self,
         now: Nanos,
@@ -174,7 +189,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                     if let Ok(frame) = frame
                         && frame.position().seq != next
                     {
-                        // The first fetched frame is where the two logs differ, which may be earlier.
+                        // The peer starts after the last sampled position that both logs share, which may be
+                        // before `next`. Rewind the acceptor to match.
                         acceptor.expect_again(frame.position().seq);
                     }
                     append_frame(acceptor, log, frame, held_committed, before_first)
@@ -216,7 +232,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         }
     }
 
-    /// Appends what was received. `before_first` is called before the first frame of an empty log.
+    /// Appends the received frames and writes them as one batch. `before_first` is called before the first
+    /// frame is appended to an empty log.
     pub(crate) fn poll(
         &mut self,
         now: Nanos,
@@ -252,9 +269,11 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         Ok(fetched + received + usize::from(diverged))
     }
 
-    /// Subscribes from an earlier frame on, to find where the log leaves the history. Committed frames are part of every
-    /// history, so a log that holds the committed position is not compared before it; the leader may not have those frames
-    /// at all.
+    /// Rewinds the subscription to `from` to search for the point where the local log diverges from the
+    /// leader's.
+    ///
+    /// If the log contains the commit position, the search does not go back past it. Committed frames are the
+    /// same in every history, and the leader may not have them to send.
     fn resubscribe_from(&mut self, now: Nanos, from: Seq, at: Seq) {
         let Some(epoch) = self.acceptor.session() else { return };
         let from = if holds(&self.log, self.committed) { from.max(self.committed.seq.next()) } else { from };
@@ -265,7 +284,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         self.stream.expect_below(now, self.stamped.seq.max(at).next().0);
     }
 
-    /// The position that may be acknowledged.
+    /// Returns the position to acknowledge: the last written or synced frame, depending on `durability`.
+    /// Returns `None` until that frame belongs to the current epoch.
     pub(crate) fn acknowledgement(&self, durability: Durability) -> Option<Position> {
         let last = self.log.last_position();
         let position = if planted(Fault::AcknowledgeBeforeWriting) {
@@ -279,16 +299,18 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         self.acceptor.acknowledgeable(position)
     }
 
-    /// What is known of the frame that caused an event. Only a log that holds its epoch's start is known to have the epoch's
-    /// history.
+    /// Returns the commit status of an event's originating frame. The result is `Pending` until the log
+    /// contains the current `EpochStart`, because only then is it known to match the leader's history.
     pub(crate) fn cause_status(&self, cause: Position) -> CauseStatus {
         if !self.is_ready() {
             return CauseStatus::Pending;
         }
         match self.log.position_of(cause.seq.0) {
-            // Archived frames are committed, and an engine that sends in this session has their history.
+            // The frame is archived and therefore committed. It need not be compared, because an engine that
+            // publishes in this epoch shares that history.
             None if cause.seq.0 < self.log.first() => CauseStatus::Committed,
-            // Every frame that is still to come has this epoch.
+            // All future frames belong to the current epoch, so a missing frame from an older one will never
+            // arrive.
             None if cause.epoch < self.last().epoch => CauseStatus::Void,
             None => CauseStatus::Pending,
             Some(own) if own != cause => CauseStatus::Void,
@@ -297,27 +319,29 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         }
     }
 
-    /// Whether the log holds its epoch's start.
+    /// Whether the log contains the current epoch's `EpochStart`, and therefore matches the leader's history.
     pub(crate) fn is_ready(&self) -> bool {
         self.session().is_some_and(|epoch| self.may_serve(epoch))
     }
 
-    /// Whether this log answers requests in an epoch's session.
+    /// Whether this log may serve retransmit requests for `epoch`: the logger follows that epoch and has its
+    /// `EpochStart`.
     pub(crate) fn may_serve(&self, epoch: Epoch) -> bool {
         self.acceptor.may_serve_session(epoch, self.last())
     }
 
-    /// Whether this log answers the candidate of an epoch, with its content at the time of the promise.
+    /// Whether the candidate for `epoch` may fetch this log: it holds our promise, and the log has not
+    /// changed since.
     pub(crate) fn may_serve_candidate(&self, epoch: Epoch) -> bool {
         self.acceptor.may_serve_candidate(epoch)
     }
 
-    /// The followed epoch.
+    /// The epoch whose stream the logger is following, if any.
     pub(crate) fn session(&self) -> Option<Epoch> {
         self.acceptor.session()
     }
 
-    /// The promise.
+    /// The latest promise that this logger has given.
     pub(crate) fn promise(&self) -> Promise {
         self.acceptor.promise()
     }
@@ -349,8 +373,9 @@ fn holds(log: &impl Log, position: Position) -> bool {
     log.position_of(position.seq.0) == Some(position)
 }
 
-/// Positions of this log before a frame, the last first, at growing distances. Another log that leads to
-/// `upto` holds one of them, or has nothing in common with this log.
+/// Samples local positions before frame `next`, newest first and at doubling distances, so that a peer can
+/// find a common prefix. A log that leads to `upto` either contains one of them or has nothing in common with
+/// this log.
 fn sample_positions(log: &impl Log, next: Seq, upto: Position) -> Vec<Position> {
     let lowest = log.first() - 1;
     let mut number = next.0.saturating_sub(1).min(log.last_position().seq.0).min(upto.seq.0).max(lowest);
@@ -366,7 +391,8 @@ fn sample_positions(log: &impl Log, next: Seq, upto: Position) -> Vec<Position> 
     }
 }
 
-/// Appends the next frame of the session, after truncating the log where it differs.
+/// Appends the leader's next frame, first truncating any conflicting suffix. A frame that the log already has
+/// is skipped.
 #[inline]
 fn append_frame<L: Log>(
     acceptor: &mut Acceptor,
@@ -402,7 +428,8 @@ fn append_frame<L: Log>(
     })
 }
 
-/// Truncates the frames that the new history does not hold. If any of them is committed, all are set aside first.
+/// Truncates the log after `last_common`, because the leader's frame `overruling` conflicts with it. If any
+/// of the removed frames is committed, all are copied aside first.
 fn truncate<L: Log>(
     log: &mut L,
     last_common: Seq,
@@ -410,7 +437,8 @@ fn truncate<L: Log>(
     committed: Position,
 ) -> anyhow::Result<()> {
     let by = overruling.position();
-    // A damaged frame only seems to differ. The next start repairs it.
+    // A corrupt local frame can look like a conflict. Exit instead of truncating; the next startup repairs
+    // it.
     let is_intact = |bytes| Frame::read(bytes).is_ok_and(|own| own.position().seq == by.seq);
     anyhow::ensure!(
         log.get(by.seq.0).is_none_or(is_intact),

@@ -1,5 +1,11 @@
-//! The logger: it stores the sequenced stream and the committed events, gives promises to candidates, and acknowledges
-//! frames.
+//! The logger: a durable replica of the sequenced log, and the acceptor in the consensus protocol.
+//!
+//! A logger appends the leader's frames and acknowledges them; a frame commits once a majority of the voting
+//! loggers has done so. During a failover, a logger promises the candidate to reject earlier leaders. It also
+//! stores committed events and retransmits frames and events to other nodes.
+//!
+//! A logger votes under an *incarnation*, which vouches for everything that it has acknowledged. If it may
+//! have lost an acknowledged frame, it gives up the incarnation and rejoins as a learner.
 //!
 //! ```text
 //!   LoggerNode (node)              one thread: promises, appends, acknowledgements, repair
@@ -11,21 +17,25 @@
 //! ```
 //!
 //! Invariants:
-//! - Checksum and chain are checked before a frame is written.
-//! - A promise is synced before it is answered.
-//! - Nothing is acknowledged before the log holds the start of its epoch.
-//! - The writing thread waits for no sync of the log. A failed sync ends the process.
-//! - No record that is known to be committed is discarded: if a history lacks it, it is set aside (`set_aside`).
-//! - The journal of events holds no uncommitted event.
-//! - Damage is repaired from other copies. Only if it may include the log's end, or no copy is intact, does the incarnation end.
-//! - History is served over TCP by a thread of its own, which only reads files.
 //!
-//! [`verify`] and [`dump`] read a journal while its logger runs. They take no lock and change nothing.
+//! - A frame's checksum and hash chain are verified before it is written.
+//! - A promise is synced to disk before the candidate gets a response.
+//! - Nothing is acknowledged until the log contains the current epoch's `EpochStart`.
+//! - Appends never wait for a sync; other threads sync the log. A failed sync terminates the process.
+//! - A record known to be committed is never discarded. If a new history lacks it, it is copied aside
+//!   (`set_aside`).
+//! - The event journal holds only events of committed commands.
+//! - Damage is repaired from other copies. The incarnation ends only if the damage may extend to the end of
+//!   the log or no intact copy exists.
+//! - History is served over TCP by a separate thread, which only reads the journals.
+//!
+//! [`verify`] and [`dump`] can read a journal while its logger is running. They take no lock and change
+//! nothing.
 //!
 //! # Decisions
 //!
-//! - Events are derived data: two loggers keep them, and a logger computes from its own log what no journal has
-//!   (`service/event_rebuild.rs`).
+//! - Events can be derived from the log, so only two loggers need to store them. A logger regenerates events
+//!   that no journal has by replaying its own log (`service/event_rebuild.rs`).
 
 #![forbid(unsafe_code)]
 

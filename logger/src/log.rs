@@ -1,41 +1,46 @@
-//! The part of a journal that the logger uses, so that the simulator can provide another one.
+//! The logger's storage interface. It abstracts over the journal so that the simulator can substitute its
+//! own.
 
 use crate::set_aside::{self, Overruled};
 use cluster::acceptor::LogView;
 use journal::{Journal, JournalError};
 use wire::{Event, Frame, Position, Seq};
 
-/// A log of messages, numbered without gaps. Appended messages are *written*; another thread *syncs* them later.
+/// A log of messages, numbered without gaps. Appended messages are *written*; another thread *syncs* them
+/// later.
 pub trait Log {
-    /// Appends the next message. A frame must follow the last one.
+    /// Appends the next message. A frame must continue the hash chain of the last one.
     ///
     /// # Errors
-    /// Nothing was written. [`JournalError::NoSpace`] may be tried again; [`JournalError::Failed`] is final.
+    /// Nothing is written on error. [`JournalError::NoSpace`] is retryable; [`JournalError::Failed`] is
+    /// permanent.
     fn append(&mut self, message: &[u8]) -> Result<(), JournalError>;
 
-    /// The same for a frame that was read, and need not be checked again. It may be written only by [`Log::write_staged`].
+    /// Appends a frame whose checksum has already been verified. The write may be deferred until
+    /// [`Log::write_staged`].
     ///
     /// # Errors
-    /// As there.
+    /// See [`Log::append`].
     fn stage_frame(&mut self, frame: &Frame<'_>) -> Result<(), JournalError> {
         self.append(frame.bytes())
     }
 
-    /// The same for an event.
+    /// Appends an event whose checksum has already been verified. The write may be deferred until
+    /// [`Log::write_staged`].
     ///
     /// # Errors
-    /// As there.
+    /// See [`Log::append`].
     fn stage_event(&mut self, event: &Event<'_>) -> Result<(), JournalError> {
         self.append(event.bytes())
     }
 
-    /// Writes the staged messages in one step. None may be acknowledged before.
+    /// Writes the staged messages as one batch. They must not be acknowledged before this call.
     fn write_staged(&mut self) {}
 
-    /// The message of this number.
+    /// Returns the message with this sequence number, if the log holds it.
     fn get(&self, number: u64) -> Option<&[u8]>;
 
-    /// The first number that is not archived; [`Log::next`] if there is none.
+    /// The sequence number of the first unarchived message, or [`Log::next`] if there is none.
     fn first(&self) -> u64 {
         1
     }
@@ -43,7 +48,7 @@ pub trait Log {
     /// Checks that no sync has failed.
     ///
     /// # Errors
-    /// A sync has failed: the process must end.
+    /// A sync has failed, and the process must exit.
     fn healthy(&self) -> Result<(), JournalError> {
         Ok(())
     }
@@ -51,31 +56,33 @@ pub trait Log {
     /// The number of the next message; 1 in a new log.
     fn next(&self) -> u64;
 
-    /// The position of the last message. That of an event has only the number.
+    /// The position of the last message. For events, only `seq` is set.
     fn last_position(&self) -> Position;
 
-    /// The position of a message, or the one before the first. That of an event has only the number.
+    /// Returns the position of message `number`, if it is in the log or immediately precedes its first
+    /// message. For events, only `seq` is set.
     fn position_of(&self, number: u64) -> Option<Position>;
 
-    /// The last synced number.
+    /// The sequence number of the last synced message.
     fn synced(&self) -> u64;
 
-    /// Removes all messages behind this number. The removal is synced when this returns.
+    /// Durably removes all messages after `number`.
     ///
     /// # Errors
-    /// [`JournalError::Truncation`] if the log does not reach there; anything else is final.
+    /// [`JournalError::Truncation`] if `number` is outside the log. Any other error is fatal.
     fn truncate_after(&mut self, number: u64) -> Result<(), JournalError>;
 
-    /// Keeps a copy of the committed messages after this number, before they are removed.
+    /// Saves a copy of the messages after sequence number `after`. Call this before truncating committed
+    /// messages.
     ///
     /// # Errors
-    /// The copy is not on the disk: the process must end.
+    /// The copy could not be made durable, and the process must exit.
     fn set_aside(&mut self, after: u64, overruled: Overruled) -> anyhow::Result<()>;
 
-    /// Syncs all messages at once, for a clean end.
+    /// Syncs all messages on the calling thread, for a clean shutdown.
     ///
     /// # Errors
-    /// A sync has failed: the process must end.
+    /// The sync failed, and the process must exit.
     fn sync_now(&mut self) -> Result<u64, JournalError>;
 
     /// The size of the log.
@@ -87,7 +94,7 @@ pub trait Log {
 pub struct Extent {
     /// The number of segments.
     pub segments: usize,
-    /// The bytes of all records.
+    /// The total size of the records, in bytes.
     pub bytes: u64,
 }
 
@@ -153,7 +160,7 @@ impl Log for Journal {
     }
 }
 
-/// Shows a log to the acceptor.
+/// Adapts a [`Log`] to the acceptor's read-only [`LogView`].
 pub(crate) struct AsHistory<'a, L>(pub(crate) &'a L);
 
 impl<L: Log> LogView for AsHistory<'_, L> {

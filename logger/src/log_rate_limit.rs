@@ -1,4 +1,4 @@
-//! Limits messages in the log that would be repeated in every cycle.
+//! Rate-limits diagnostic messages that would otherwise be logged in every duty cycle.
 
 use wire::Nanos;
 

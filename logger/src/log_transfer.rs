@@ -1,11 +1,12 @@
-//! Fills the log of a starting logger that has no incarnation, from another logger over TCP. That is as fast as the disks,
-//! and includes archived frames.
+//! Bootstraps the log of a logger that starts without an incarnation, by copying from its peers over TCP. The
+//! transfer runs at disk speed and includes archived frames.
 //!
-//! The log is filled up to the newest snapshot of the other logger. Snapshots are taken at committed frames, which every
-//! later history holds; if this log has other frames there, they are void.
+//! Frames are copied up to the peer's newest snapshot. A snapshot's position is committed and therefore part
+//! of every later history, so conflicting local frames can be truncated.
 //!
-//! Where no logger has the first frames any more, an empty log begins behind a snapshot, which is fetched too. An empty journal of
-//! events then begins with the first event that another logger has, or that follows from that snapshot.
+//! If no logger has the earliest frames any more, an empty log starts after a snapshot, which is fetched too.
+//! An empty event journal then starts at the earliest event that a peer has or that can be regenerated from
+//! that snapshot.
 
 use crate::log::Log;
 use archive::{ClientError, HistoryClient, SnapshotEntry, SnapshotStore};
@@ -14,14 +15,16 @@ use seal::Peer;
 use std::time::Duration;
 use wire::{Command, Frame, Outbound, Position};
 
-/// Time to connect to another logger.
+/// The timeout for connecting to another logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Frames between two checks for a shutdown.
+/// How many frames to copy between checks for a shutdown request.
 const FRAMES_PER_CHECK: u64 = 1 << 12;
-/// How often a logger is asked again that does not know yet whether its events belong to the history.
+/// The maximum number of attempts to query a peer that has not yet verified its event journal against the
+/// current epoch.
 const EVENT_ATTEMPTS: usize = 10;
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// The first step back in the search for a common position.
+/// The initial step, in frames, of the backward search for a position that both logs share. It doubles on
+/// each miss.
 const FIRST_STEP: u64 = 1 << 6;
 
 /// Why a transfer has ended early.
@@ -33,11 +36,11 @@ enum TransferError {
     Journal(#[from] JournalError),
 }
 
-/// Fetches missing committed frames from each of the other loggers, until `stop`. Frames that are still missing are
-/// requested later in the stream.
+/// Fetches missing committed frames from each peer in turn, stopping early if `stop` returns true. Any frames
+/// still missing are requested from the live stream later.
 ///
 /// # Errors
-/// This log cannot be written.
+/// The local log cannot be written.
 pub fn catch_up(log: &mut Journal, others: &[Peer], stop: &dyn Fn() -> bool) -> Result<(), JournalError> {
     for other in others {
         let from = log.last_position();
@@ -62,8 +65,9 @@ pub fn catch_up(log: &mut Journal, others: &[Peer], stop: &dyn Fn() -> bool) -> 
     Ok(())
 }
 
-/// Fetches the oldest snapshot behind which a log can begin. `None` if a logger has the first frame, or if none has a
-/// snapshot.
+/// Downloads a base for an empty log: a peer's oldest snapshot for which it still has the subsequent frames.
+/// Returns the snapshot's position. Peers that still have frame 1, or have no snapshot, are skipped; returns
+/// `None` if that leaves none.
 #[must_use]
 pub fn fetch_log_base(others: &[Peer], store: &SnapshotStore) -> Option<Position> {
     others.iter().find_map(|other| match fetch_base_from(*other, store) {
@@ -75,8 +79,9 @@ pub fn fetch_log_base(others: &[Peer], store: &SnapshotStore) -> Option<Position
     })
 }
 
-/// The first event that an empty journal can get: from one of these journals, or from `computable` on from the logger's own log. `None` if
-/// that is event 1, or may be.
+/// Decides where an empty event journal should start: at the earliest event that a peer has, or at
+/// `computable`, the earliest that the local log can regenerate. Returns `None` if event 1 is, or may still
+/// be, available.
 #[must_use]
 pub fn fetch_first_event(others: &[Peer], computable: Option<Outbound>) -> Option<Outbound> {
     if computable == Some(Outbound(1)) {
@@ -92,7 +97,8 @@ pub fn fetch_first_event(others: &[Peer], computable: Option<Outbound>) -> Optio
             }
         }
     }
-    // What is given up here stays missing. So the only other journal is waited for, which may have all events.
+    // Events skipped here stay missing for good. If no peer has reported any events and one did not respond,
+    // skip nothing, because that peer may have them all.
     let first = elsewhere.into_iter().chain(computable).min();
     first.filter(|first| *first > Outbound(1) && (elsewhere.is_some() || have_all_answered))
 }
@@ -125,7 +131,7 @@ fn fetch_base_from(other: Peer, store: &SnapshotStore) -> Result<Option<Position
         Ok(_) => return Ok(None),
     }
     for SnapshotEntry { seq, position, .. } in listed {
-        // Each request uses a new connection, since the frames of the answer are not read.
+        // Use a new connection for each probe, because the frames in the response are left unread.
         if connect()?.fetch_log(position, newest).is_ok() {
             connect()?.fetch_snapshot(seq, store)?;
             return Ok(Some(position));
@@ -137,7 +143,7 @@ fn fetch_base_from(other: Peer, store: &SnapshotStore) -> Result<Option<Position
 fn fetch(log: &mut Journal, other: Peer, stop: &dyn Fn() -> bool) -> Result<(), TransferError> {
     let mut client = HistoryClient::connect(other, CONNECT_TIMEOUT)?;
     let Some(upto) = client.list_snapshots()?.last().map(|newest| newest.position) else { return Ok(()) };
-    // The other logger may be one of the cluster from before a restore.
+    // Do not overwrite a freshly restored log from a peer that still has the history from before the restore.
     let is_replaced = is_restored(log) && log.last_position().epoch > upto.epoch;
     if log.position_of(upto.seq.0) == Some(upto) || is_replaced {
         return Ok(());
@@ -149,7 +155,7 @@ fn fetch(log: &mut Journal, other: Peer, stop: &dyn Fn() -> bool) -> Result<(), 
     }
     loop {
         match copy(log, &mut client, after, upto, stop) {
-            // This log differs from the committed history before that position: go further back.
+            // The peer does not have our position `after`, so the logs diverge earlier. Step further back.
             Err(TransferError::Client(ClientError::NotHeld { position, .. }))
                 if position == after && after.seq.0 + 1 > log.first() =>
             {
@@ -173,7 +179,8 @@ fn copy(
     while let Some(frame) = frames.next_frame()? {
         let number = wire::Frame::read(frame).map_or(0, |frame| frame.position().seq.0);
         if log.next() > number {
-            // Both logs hold the position before, so this log is wrong from here on.
+            // The local log already has this sequence number, and both logs agree up to the previous frame.
+            // Keep an identical frame; otherwise truncate from here.
             let is_same = log.get(number).is_some_and(|own| own == frame);
             if is_same {
                 continue;

@@ -1,4 +1,4 @@
-//! The logger's process, and its tools `logger verify` and `logger dump`.
+//! The logger binary, including its `logger verify` and `logger dump` subcommands.
 
 #![forbid(unsafe_code)]
 

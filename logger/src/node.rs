@@ -1,7 +1,13 @@
-//! The logger's node: it writes the log, gives promises and acknowledgements, and repairs the streams of others.
+//! The logger as a cluster node: it appends frames, grants promises, sends acknowledgements and serves
+//! retransmit requests.
 //!
-//! It reads no clock, starts no thread and opens no file: streams, logs and the promise store are handed to it. One thread
-//! orders promises, truncations and appends.
+//! A single thread handles promises, truncations and appends, which puts them in one order: after promising a
+//! new epoch, the logger cannot append or acknowledge a frame from an earlier leader. Each cycle sends its
+//! acknowledgement before doing any work on events or retransmissions, because clients are waiting for the
+//! commit.
+//!
+//! The node reads no clock, starts no thread and opens no file. Streams, logs and the promise store are
+//! injected, so that the simulator can run the same code.
 
 use crate::event_journal::EventJournal;
 use crate::event_sources::EventSources;
@@ -31,46 +37,49 @@ use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Outbound, Position, Seq, Term};
 
-/// Before it takes part, a process listens for so many heartbeats of a duplicate. Each may be lost.
+/// For how many heartbeat intervals a starting logger listens for another process with its node id. Several
+/// are needed because heartbeats can be lost.
 const STARTUP_HEARTBEATS: u64 = 4;
-/// Heartbeats by which a process reports that it ends in favour of a duplicate. Each may be lost.
+/// How many final heartbeats a logger sends when it exits in favour of a duplicate process. Several are sent
+/// in case some are lost.
 const FAREWELL_HEARTBEATS: usize = 3;
-/// A duplicate is gone after so long without a heartbeat.
+/// A duplicate process is presumed gone after this long without a heartbeat.
 const DUPLICATE_GONE_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 /// The settings of a logger.
 #[derive(Clone, Debug)]
 pub struct LoggerSettings {
-    /// The cluster, by [`wire::cluster_id`].
+    /// The cluster id, as computed by [`wire::cluster_id`].
     pub cluster: u64,
-    /// The number of this node.
+    /// This logger's node id.
     pub node: NodeId,
-    /// Tells this process from earlier ones of the node.
+    /// Distinguishes this process from other runs of the same node.
     pub token: u64,
-    /// The names of the cluster's sessions.
+    /// The MoldUDP64 session names of the cluster's streams.
     pub names: SessionNames,
-    /// What a frame must have reached before it is acknowledged.
+    /// Whether a frame is acknowledged once it is written, or only once it is synced.
     pub durability: Durability,
-    /// The longest datagram, in bytes.
+    /// The maximum datagram size, in bytes.
     pub max_datagram: usize,
-    /// Interval in which an unchanged acknowledgement is repeated.
+    /// How often an unchanged acknowledgement is resent.
     pub ack_interval: Nanos,
     /// Interval of the node's heartbeats.
     pub heartbeat_interval: Nanos,
-    /// Time in which a process listens for a duplicate before it takes part, unless it is certainly the only one.
+    /// How long a starting logger listens for another process with its node id before joining. The wait is
+    /// skipped if no such process can exist.
     pub startup_listen_time: Nanos,
-    /// Where the sequencers take requests for frames.
+    /// The sequencers' addresses for frame retransmit requests.
     pub sequencers: BTreeMap<NodeId, SocketAddr>,
-    /// Where the engines take requests for events.
+    /// The engines' addresses for event retransmit requests.
     pub engines: BTreeMap<NodeId, SocketAddr>,
-    /// Where the other loggers take requests for frames.
+    /// The other loggers' addresses for frame retransmit requests.
     pub loggers: Vec<SocketAddr>,
-    /// Those of them that keep a journal of events.
+    /// The addresses of the other loggers that keep an event journal.
     pub event_loggers: Vec<SocketAddr>,
 }
 
 impl LoggerSettings {
-    /// The settings of a node of this cluster.
+    /// Derives the settings for `node` from the cluster's configuration.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry, token: u64) -> Self {
         let address = |node: &NodeEntry| configuration.route(node, node.address);
@@ -98,24 +107,24 @@ impl LoggerSettings {
     }
 }
 
-/// The logger's sockets and streams. It is subscribed to no session yet.
+/// The logger's sockets and streams. The subscriptions have not joined a stream session yet.
 #[derive(Debug)]
 pub struct LoggerPorts<T: Transport> {
     /// The control group.
     pub control: ControlGroup<T::Socket>,
-    /// Sends its acknowledgements.
+    /// Sends the logger's acknowledgements.
     pub acks: MulticastSender<T::Socket>,
     /// The sequenced stream.
     pub sequenced: T::Subscription,
     /// Decides when frames are taken from the other loggers' logs instead of the stream.
     pub catch_up: CatchUp,
-    /// The events, for a logger with a journal of them.
+    /// The event stream, if this logger keeps an event journal.
     pub events: Option<T::Subscription>,
-    /// The events that the other loggers have archived.
+    /// Fetches events that are too old for retransmission, such as those that other loggers have archived.
     pub archived_events: Box<dyn EventSource>,
-    /// Receives requests for frames and events.
+    /// Receives retransmit requests for frames and events.
     pub requests: T::Socket,
-    /// Reports its status.
+    /// Publishes the logger's status reports.
     pub status_publisher: StatusPublisher<T::Socket>,
 }
 
@@ -126,9 +135,9 @@ pub struct LoggerDisk<L, V> {
     pub frames: L,
     /// The journal of events, if this logger keeps one.
     pub events: Option<L>,
-    /// The promise and the incarnation.
+    /// Durable storage for the promise and the incarnation.
     pub promise_store: V,
-    /// What has become of unsynced data of the last process.
+    /// Whether the previous process's unsynced writes have survived.
     pub unsynced: Unsynced,
 }
 
@@ -151,34 +160,36 @@ pub struct LoggerNode<T: Transport, L, V> {
     last_heartbeat: Option<NodeHeartbeat>,
     next_heartbeat_at: Nanos,
     listening: StartupListening,
-    /// A disk that was away may have gone back in time. The supervisors see that in the first heartbeats, and get until then to take
-    /// the vote.
+    /// Requests for a promise are ignored until this time. After an outage, the disk may have reverted to an
+    /// older state. The delay lets the supervisors notice that from the first heartbeats and revoke this
+    /// logger's vote.
     promises_from: Nanos,
     duplicate: Option<DuplicateProcess>,
     rival: RivalLeader,
 }
 
-/// Another process that runs as this logger.
+/// Another process that is running with this logger's node id.
 #[derive(Clone, Copy, Debug)]
 struct DuplicateProcess {
     address: SocketAddr,
     token: u64,
-    /// Time of its first and its last heartbeat. A single one may be a late heartbeat of this node's former process.
+    /// When the duplicate's first heartbeat arrived. One heartbeat alone proves nothing, because it could be
+    /// a delayed one from this node's previous process.
     since: Nanos,
     last_heartbeat_at: Nanos,
 }
 
-/// Whether a process still listens for a duplicate before it takes part.
+/// The startup phase in which a logger stays silent and listens for another process with its node id.
 ///
-/// Where this host has used the directory without interruption, this process is the only one of its incarnation, since the
-/// directory is locked. With a new directory, or after an outage of the host, another host may have taken the logger's
-/// place, or this directory may be a copy. If such a process sent heartbeats at once, the supervisors would take it for the
-/// one that works.
+/// The phase is skipped if this host has used the directory without interruption, because the directory lock
+/// then guarantees that the incarnation is unique. With a new directory or after a host outage, however,
+/// another host may have replaced this logger, or the directory may be a copy. Sending heartbeats immediately
+/// would make the supervisors mistake this process for the active one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum StartupListening {
-    /// The process takes part.
+    /// The logger has finished listening and participates in the cluster.
     Done,
-    /// It begins to listen with the next cycle.
+    /// Listening starts in the next duty cycle.
     Pending,
     Until(Nanos),
 }
@@ -190,7 +201,8 @@ impl StartupListening {
 }
 
 impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
-    /// Loads the promise, and decides whether the former incarnation goes on. Both are on the disk when this returns.
+    /// Loads the promise and decides whether the previous incarnation can continue. The resulting state is
+    /// durable when this returns.
     ///
     /// # Errors
     /// The promise store cannot be read or written.
@@ -269,7 +281,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.events.as_ref().map(EventJournal::journal)
     }
 
-    /// The epoch whose history is known to hold the causes of all stored events.
+    /// The epoch against whose history the stored events have been verified, if any.
     pub fn event_epoch(&self) -> Option<Epoch> {
         self.events.as_ref()?.verified_epoch()
     }
@@ -289,12 +301,13 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.frames.held_committed()
     }
 
-    /// Takes over [`LoggerNode::committed`] of the last process.
+    /// Restores the value of [`LoggerNode::committed`] that the previous process saved.
     pub fn set_committed(&mut self, position: Position) {
         self.frames.set_held_committed(position);
     }
 
-    /// Whether the other loggers keep committing in an epoch that this one's promise forbids.
+    /// Whether a leader that this logger has promised to reject keeps committing, which implies that other
+    /// loggers have lost their promises.
     pub fn has_rival(&self, now: Nanos) -> bool {
         self.rival.commits(now)
     }
@@ -304,26 +317,26 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.duplicate.map(|duplicate| duplicate.address)
     }
 
-    /// The number of frames and events that exist and were not received.
+    /// The number of frames and events known to exist but not yet received.
     pub fn lag(&self) -> u64 {
         self.frames.stream().lag() + self.events.as_ref().map_or(0, |events| events.stream().lag())
     }
 
-    /// A record that was found damaged since the last call.
+    /// Takes the stream and sequence number of the last record found corrupt during retransmission, if any.
     pub fn take_damaged(&mut self) -> Option<(journal::Stream, u64)> {
         self.repair.damaged.take()
     }
 
-    /// Requests that were not answered.
+    /// The number of retransmit requests that were ignored.
     pub fn refused(&self) -> u64 {
         self.repair.refused()
     }
 
-    /// Syncs everything and notes it, so that the next process can continue this incarnation even after a restart of the
-    /// host.
+    /// Syncs both journals and records a clean shutdown, so that the incarnation survives even a reboot of
+    /// the host.
     ///
     /// # Errors
-    /// A sync has failed.
+    /// A sync fails.
     pub fn close(mut self) -> anyhow::Result<()> {
         let synced = self.frames.log_mut().sync_now()?;
         let events = self.events.as_mut().map(|events| events.journal_mut().sync_now()).transpose()?;
@@ -363,7 +376,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(work)
     }
 
-    /// A candidate requests a promise. Without an incarnation the logger has no vote, and no promise would count.
+    /// Handles a candidate's request for a promise, persisting the promise before responding. A logger
+    /// without an incarnation has no vote, so it ignores the request.
     fn handle_prepare(&mut self, from: NodeId, epoch: Epoch, nonce: u64) -> anyhow::Result<()> {
         let incarnation = self.state.incarnation;
         if incarnation == Incarnation(0) || self.listening != StartupListening::Done {
@@ -414,7 +428,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(())
     }
 
-    /// The supervisors have issued an incarnation to this process.
+    /// Adopts and persists a newer incarnation that the supervisors have issued to this process.
     fn handle_incarnation(&mut self, issued: IssuedIncarnation) -> anyhow::Result<()> {
         let is_own = issued.node == self.settings.node && issued.token == self.settings.token;
         if !is_own || issued.incarnation <= self.state.incarnation {
@@ -426,12 +440,12 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(())
     }
 
-    /// An epoch was granted. If it names a later incarnation of this logger, this process was replaced while it was away:
-    /// its disk was not mounted, its directory set aside, or its host replaced. Its votes do not count any more, so it
-    /// requests another incarnation and catches up.
+    /// Ends this logger's incarnation if a granted epoch names a newer one as voter. That means the logger
+    /// was replaced while offline: its disk was unmounted, its directory moved or its host swapped. Its votes
+    /// no longer count, so it must request a new incarnation and catch up.
     ///
-    /// That holds only once the epoch is recorded as started: until then candidates ask the loggers of the epoch before, and
-    /// this incarnation may be one of them.
+    /// The grant is ignored until the epoch is recorded as started. Before that, candidates still ask the
+    /// previous epoch's voters, which may include this incarnation.
     fn handle_granted(&mut self, grant: &Grant) -> anyhow::Result<()> {
         let voting = grant.loggers.incarnation_of(self.settings.node);
         let voting = voting.filter(|_| grant.started && !planted(Fault::KeepReplacedIncarnation));
@@ -441,21 +455,23 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(())
     }
 
-    /// The acknowledgements of this incarnation do not count any more. That is on the disk before another one is requested.
+    /// Gives up the current incarnation, so that the logger stops promising and acknowledging. The change is
+    /// persisted before a new incarnation is requested.
     fn end_incarnation(&mut self, why: IncarnationEnd) -> anyhow::Result<()> {
         let incarnation = self.state.incarnation;
         if incarnation != Incarnation(0) {
             self.save(|state| state.incarnation = Incarnation(0))?;
             self.acknowledged = Position::GENESIS;
-            // The process that has replaced it may be alive.
+            // Listen for a duplicate again, because the process that replaced this one may still be running.
             self.listening = StartupListening::first(self.settings.startup_listen_time);
             tracing::warn!(life = %incarnation, last = %self.frames.last(), "this logger's incarnation has ended and it requests another one: {why}");
         }
         Ok(())
     }
 
-    /// Checks for another process that runs as this logger, on another host. Only one may take part: the later one ends, or
-    /// the one with the earlier incarnation.
+    /// Detects another process running with this logger's node id, and fails if this one must exit. A process
+    /// still in its startup listening phase always yields. If both are active, the one with the older
+    /// incarnation yields.
     fn check_for_duplicate(&mut self, now: Nanos) -> anyhow::Result<()> {
         self.listening = match self.listening {
             StartupListening::Pending => {
@@ -488,7 +504,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         if !is_confirmed || self.listening == StartupListening::Done && !takes_precedence {
             return Ok(());
         }
-        // This reports the other process to the supervisors, which know it, and this one to the other.
+        // Echo the other process's heartbeat under our own token. This tells it about the conflict, while the
+        // supervisors see only the incarnation and position that they already know.
         let farewell = NodeHeartbeat { token: self.settings.token, ready: false, ..other };
         (0..FAREWELL_HEARTBEATS).for_each(|_| self.control.send(Message::Heartbeat(farewell)));
         anyhow::bail!(
@@ -497,7 +514,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         )
     }
 
-    /// Acknowledges the log's end, when it has moved and at an interval.
+    /// Sends an acknowledgement when the log has advanced, and repeats it periodically in case it was lost.
     fn acknowledge(&mut self, now: Nanos) -> anyhow::Result<usize> {
         if self.state.incarnation == Incarnation(0) || self.listening != StartupListening::Done {
             return Ok(0);
@@ -517,7 +534,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(1)
     }
 
-    /// Sends a heartbeat, at once if other nodes wait for a change.
+    /// Sends a heartbeat periodically, or immediately if the incarnation, promised epoch or readiness has
+    /// changed.
     fn send_heartbeat(&mut self, now: Nanos) -> usize {
         if self.listening != StartupListening::Done {
             return 0;
@@ -587,7 +605,8 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
         work += frames.poll(now, before_first).context("the log")?;
         frames.log().healthy().context("the log")?;
         work += self.acknowledge(now)?;
-        // Clients wait for the acknowledgement, and for nothing else of this cycle.
+        // The remaining work comes after the acknowledgement, because only the acknowledgement affects client
+        // latency.
         let Self { frames, events, repair, .. } = self;
         if let Some(events) = events {
             work += events.poll(now, &|cause| frames.cause_status(cause)).context("the journal of events")?;

@@ -1,4 +1,8 @@
-//! What a logger must not forget besides its log: its promise and its incarnation, in one small file.
+//! Persists a logger's consensus state, its promise and its incarnation, in one small file.
+//!
+//! The promise must survive a crash, or the logger could accept frames from a leader that it has promised to
+//! reject. The incarnation is the identity under which the logger votes. It is given up whenever acknowledged
+//! frames may have been lost.
 
 use cluster::planted::{Fault, planted};
 use cluster::{Promise, control};
@@ -10,23 +14,24 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use wire::Incarnation;
 
-/// The content of the promise store.
+/// The state that a logger persists in addition to its journals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct DurableState {
     /// The promised epoch and sequencer process.
     pub promise: Promise,
-    /// The incarnation of the log; 0 without one.
+    /// The incarnation under which the logger votes, or 0 if it has none.
     pub incarnation: Incarnation,
-    /// Whether the log has ever held a frame. If it is empty now, the acknowledged frames are lost.
+    /// Whether the log has ever held a frame. If so, an empty log at startup means that acknowledged frames
+    /// were lost.
     pub began: bool,
-    /// Whether the last process has synced everything at its end, and none has started since.
+    /// Whether the logger shut down cleanly, with everything synced. Cleared at each startup.
     pub clean: bool,
 }
 
-/// What has become of data that the last process had not synced.
+/// What happened to the previous process's unsynced writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Unsynced {
-    /// It is there: the page cache outlives a process.
+    /// The writes survived in the page cache, because only the process restarted.
     #[default]
     Intact,
     /// The page cache was dropped: the host has restarted, or the file system was mounted again.
@@ -35,16 +40,18 @@ pub enum Unsynced {
     Failed,
 }
 
-/// Why an incarnation ends: acknowledged frames may be lost.
+/// Why a logger gives up its incarnation. In each case, its earlier acknowledgements can no longer be relied
+/// on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IncarnationEnd {
-    /// The page cache was dropped, the logger had not ended cleanly, and it had acknowledged unsynced frames.
+    /// The page cache was lost without a clean shutdown, and the logger acknowledges frames before syncing
+    /// them.
     PageCache,
     /// A sync has failed.
     Sync,
     /// The log was not written by this incarnation: another directory or disk is in its place.
     OtherLog,
-    /// Another incarnation of this logger votes, since this one was away.
+    /// A newer incarnation took over this logger's vote while this one was offline.
     Replaced,
     /// The log held frames, and is empty now.
     Log,
@@ -68,8 +75,8 @@ impl fmt::Display for IncarnationEnd {
 }
 
 impl DurableState {
-    /// Why the stored incarnation ends, if it does. With the durability `synced` all acknowledged frames survive a power
-    /// cut.
+    /// Returns the reason why the stored incarnation cannot continue after a restart, if there is one. With
+    /// durability `synced`, a power cut is no such reason, because all acknowledged frames are on disk.
     #[must_use]
     pub fn incarnation_end(
         &self,
@@ -80,7 +87,8 @@ impl DurableState {
         match unsynced {
             _ if self.incarnation == Incarnation(0) => None,
             _ if self.began && log_is_empty => Some(IncarnationEnd::Log),
-            // The kernel does not show which data is missing.
+            // A failed sync always ends the incarnation, because the kernel does not report which data was
+            // lost.
             Unsynced::Failed if !planted(Fault::TrustFailedSync) => Some(IncarnationEnd::Sync),
             Unsynced::Dropped if self.clean || durability == Durability::Synced => None,
             Unsynced::Dropped if !planted(Fault::TrustDroppedCache) => Some(IncarnationEnd::PageCache),
@@ -89,7 +97,7 @@ impl DurableState {
     }
 }
 
-/// Ends the stored incarnation, if there is one. The promise stays.
+/// Durably clears the stored incarnation, if there is one. The promise is kept.
 ///
 /// # Errors
 /// The promise store cannot be read or written.
@@ -105,33 +113,34 @@ pub fn end_incarnation(promise_store: &mut impl PromiseStore, end: IncarnationEn
 
 /// Stores a logger's promise and incarnation.
 pub trait PromiseStore {
-    /// The last saved state; the default before the first.
+    /// Loads the last saved state, or the default if none has been saved.
     ///
     /// # Errors
-    /// There is a state that cannot be read. Without it the logger could break its promise.
+    /// A saved state exists but cannot be read. Continuing without it could break a promise.
     fn load(&mut self) -> io::Result<DurableState>;
 
-    /// Saves a state. It is on the disk when this returns.
+    /// Saves the state atomically. It is durable when this returns.
     ///
     /// # Errors
-    /// The former or the new state is stored; the logger must end.
+    /// Either the old or the new state may be on disk, so the logger must exit.
     fn save(&mut self, state: &DurableState) -> io::Result<()>;
 }
 
-/// The file `promise` in the logger's directory.
+/// A [`PromiseStore`] backed by the file `promise` in the logger's directory.
 ///
-/// The log may lie on another disk, or be restored from a backup, while the promise stays. So each incarnation writes the
-/// same text into `log-id` beside the promise and into `log/ID`. A log with another text was not written by it.
+/// The log can be swapped independently of this file, since it may be on another disk or restored from a
+/// backup. To detect that, each incarnation writes the same unique id to `log-id`, next to the promise, and
+/// to `log/ID`. If the two differ, this incarnation did not write the log.
 #[derive(Clone, Debug)]
 pub struct PromiseFile {
     dir: PathBuf,
 }
 
-/// Each read gives a unique text.
+/// Each read of this file returns a new random UUID.
 const UUID: &str = "/proc/sys/kernel/random/uuid";
 
 impl PromiseFile {
-    /// The store in this directory, which exists.
+    /// Creates a store in the existing directory `dir`.
     #[must_use]
     pub fn new(dir: &Path) -> Self {
         Self { dir: dir.to_owned() }
@@ -151,7 +160,7 @@ impl PromiseFile {
         Ok(read_if_there(&self.dir.join("log-id"))? == read_if_there(&self.dir.join("log/ID"))?)
     }
 
-    /// Marks the log as that of an incarnation, unless it is marked.
+    /// Writes a fresh id for `incarnation` to `log/ID` and `log-id`, unless they already hold a matching one.
     fn mark_log(&self, incarnation: Incarnation) -> io::Result<()> {
         let (here, there) = (self.dir.join("log-id"), self.dir.join("log/ID"));
         let mark = read_if_there(&here)?;
@@ -178,7 +187,7 @@ fn read_if_there(path: &Path) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// Replaces a file atomically: writes another one, syncs it, renames it, and syncs the directory.
+/// Replaces a file atomically: writes and syncs a temporary file, renames it, and syncs the directory.
 fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let aside = path.with_extension("new");
     let mut file = File::create(&aside).map_err(at("create", &aside))?;
@@ -298,7 +307,7 @@ mod tests {
             "a release before this wrote nothing there"
         );
         assert!(save(1).holds_own_log().unwrap());
-        // While the log's disk is not mounted, an empty directory is in its place, and another incarnation begins.
+        // Simulate an unmounted log disk: the logger finds an empty directory and starts a new incarnation.
         std::fs::rename(&log, &aside).unwrap();
         std::fs::create_dir(&log).unwrap();
         assert!(!PromiseFile::new(dir.path()).holds_own_log().unwrap());
@@ -308,7 +317,7 @@ mod tests {
         std::fs::rename(&aside, &log).unwrap();
         assert!(!PromiseFile::new(dir.path()).holds_own_log().unwrap());
         assert!(save(3).holds_own_log().unwrap());
-        // The end of the incarnation does not change whose log it is.
+        // Ending the incarnation leaves the log's id unchanged.
         assert!(save(0).holds_own_log().unwrap());
     }
 }

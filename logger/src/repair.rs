@@ -1,4 +1,5 @@
-//! Answers requests for missed frames and events of the followed epoch, and candidates' requests for the promised log.
+//! Retransmits frames and events of the current epoch to nodes that missed them. Also serves the log to the
+//! candidate that holds this logger's promise.
 
 use crate::event_journal::EventJournal;
 use crate::frame_log::FrameLog;
@@ -13,7 +14,7 @@ use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use wire::Epoch;
 
-/// Receives requests and sends the answers.
+/// Serves retransmit requests from the logger's journals.
 #[derive(Debug)]
 pub(crate) struct RepairServer<S> {
     socket: S,
@@ -21,9 +22,10 @@ pub(crate) struct RepairServer<S> {
     max_datagram: usize,
     frames: RepairResponder,
     events: RepairResponder,
-    /// Requests that were not answered: malformed, for another session, or for archived frames or events.
+    /// The number of requests ignored because they were malformed, named another stream session, or asked for
+    /// archived records.
     refused: u64,
-    /// A record that failed its checksum when it was to be sent.
+    /// The last record that failed its checksum when it was about to be retransmitted.
     pub(crate) damaged: Option<(Stream, u64)>,
 }
 
@@ -41,13 +43,14 @@ impl<S: Socket> RepairServer<S> {
         }
     }
 
-    /// Drops pending requests: the log now belongs to another session than the one in which they were sent.
+    /// Drops pending requests after an epoch change, because the log may no longer match the history that
+    /// they refer to.
     pub(crate) fn reset(&mut self) {
         self.frames = RepairResponder::new(self.max_datagram);
         self.events = RepairResponder::new(self.max_datagram);
     }
 
-    /// Receives requests, and answers as far as the socket accepts.
+    /// Receives retransmit requests, and sends responses until the socket would block.
     pub(crate) fn poll<R: Subscription, L: Log>(
         &mut self,
         frames: &FrameLog<R, L>,
@@ -83,7 +86,8 @@ impl<S: Socket> RepairServer<S> {
                     return;
                 };
                 let epoch = Epoch(session.number());
-                // Archived ones are sent over TCP, by a thread that may wait for the disk.
+                // Ignore requests for archived records. Those are served over TCP by a thread that may block
+                // on the disk.
                 let is_in_log = request.first >= log.log().first();
                 let is_in_journal = verified.is_some_and(|events| request.first >= events.journal().first());
                 let responder = match session.stream() {
@@ -101,7 +105,7 @@ impl<S: Socket> RepairServer<S> {
             .context("cannot receive requests for repair")
     }
 
-    /// Requests that were not answered.
+    /// The number of retransmit requests that were ignored.
     pub(crate) fn refused(&self) -> u64 {
         self.refused
     }
@@ -111,7 +115,8 @@ impl<S: Socket> RepairServer<S> {
     }
 }
 
-/// Sends answers. Those that the socket does not accept are tried again in the next cycle.
+/// Sends pending retransmissions. If the socket would block, the rest is retried in the next cycle. Corrupt
+/// records are reported to `on_damage` instead of being sent.
 fn answer(
     socket: &mut impl Socket,
     responder: &mut RepairResponder,
@@ -130,7 +135,7 @@ fn answer(
     };
     while let Some(transmit) = responder.poll_transmit(intact) {
         work += 1;
-        // Answers are sent to one peer, so the group's address is not used.
+        // Retransmissions are unicast, so the multicast address is only a placeholder.
         let no_group = SocketAddr::from(([0, 0, 0, 0], 0));
         if socket.send(&transmit, no_group).context("cannot answer a request for repair")?
             == SendOutcome::WouldBlock

@@ -1,18 +1,20 @@
-//! Notices an epoch that keeps committing although this logger's promise forbids following it. The other loggers must then have
-//! forgotten their promises, as after their disks went back in time.
+//! Detects a leader that keeps committing even though this logger has promised to reject it. That implies
+//! that other loggers have lost their promises, for example because their disks were reverted to an older
+//! state.
 
 use cluster::{LeaderHeartbeat, Promise};
 use wire::{Nanos, Seq};
 
-/// A deposed leader commits for a moment at most.
+/// How long a rejected leader must keep committing before it is reported. A normally deposed leader stops
+/// much sooner.
 const REPORTED_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
 
-/// The last leader that this logger could not follow.
+/// Tracks the commit progress of the latest leader that this logger's promise forbids following.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RivalLeader {
     leader: Promise,
     committed: Seq,
-    /// When its commits were first and last seen to advance.
+    /// When tracking of this leader began. `advanced_at` is when its commit position last moved.
     since: Nanos,
     advanced_at: Nanos,
 }
@@ -30,7 +32,7 @@ impl RivalLeader {
         }
     }
 
-    /// Whether it commits, and has done so for seconds.
+    /// Whether the rival leader is still committing and has been for at least `REPORTED_AFTER`.
     pub(crate) fn commits(&self, now: Nanos) -> bool {
         self.advanced_at.since(self.since) >= REPORTED_AFTER && now.since(self.advanced_at) < REPORTED_AFTER
     }

@@ -1,19 +1,19 @@
-//! Computes the chain of seals from a journal's segments, and compares it with the stored seals and with one that an
-//! operator has written down.
+//! Recomputes a journal's chain of segment hashes (seals). The result is compared with the stored seals, and
+//! optionally with a chain hash that an operator recorded earlier.
 
 use crate::verify::VerifiedJournal;
 use journal::{Digest, JournalError, ScannedRecord, Seal, SegmentHasher};
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
-/// Computes seals while a journal is read.
+/// Computes segment hashes during a journal scan.
 pub(crate) struct SealChain {
     dir: PathBuf,
     /// The stored seals.
     sealed: Vec<Seal>,
-    /// Segments that were read to their end.
+    /// The hashes of the segments that have been read completely.
     ended: Vec<SegmentHash>,
-    /// The segment that is being read.
+    /// The segment being read: its index in the scan, its range so far, and its running hash.
     open: Option<(usize, SegmentHash, SegmentHasher)>,
 }
 
@@ -25,7 +25,7 @@ struct SegmentHash {
 }
 
 impl SealChain {
-    /// Begins with the journal in this directory.
+    /// Loads the stored seals of the journal in `dir`, ready for a scan.
     pub(crate) fn begin(dir: &Path) -> Result<Self, JournalError> {
         let sealed = journal::read_seals(dir)?.seals;
         Ok(Self { dir: dir.into(), sealed, ended: Vec::new(), open: None })
@@ -47,8 +47,9 @@ impl SealChain {
         }
     }
 
-    /// Ends with the seals of all full segments, and the number of archived segments that are missing. `before` is the
-    /// number before the first record. A segment that differs from its seal is an error.
+    /// Finishes the scan. Returns the seals of all full segments and the number of archived segments that
+    /// were unavailable. Fails if a segment does not match its stored seal. `before` is the sequence number
+    /// that precedes the first scanned record.
     pub(crate) fn end(self, before: u64) -> Result<(Vec<Seal>, usize), JournalError> {
         let mut seals: Vec<Seal> = Vec::new();
         let mut unseen = 0;
@@ -105,16 +106,16 @@ fn compare(seal: &Seal, ended: &SegmentHash) -> Result<(), JournalError> {
     Ok(())
 }
 
-/// A seal that an operator has written down, in the form `HEX@NUMBER`.
+/// A chain hash that an operator recorded earlier, written as `HEX@NUMBER`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExpectedSeal {
-    /// The chain.
+    /// The expected chain hash.
     pub chain: Digest,
-    /// The last number that it covers.
+    /// The sequence number of the last record that the hash covers.
     pub upto: u64,
 }
 
-/// The text is no seal.
+/// The string is not a seal in the form `HEX@NUMBER`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "write the chain and the number up to which it goes, as in 0123...@4711 (64 hexadecimal digits before the @)"
@@ -134,38 +135,38 @@ impl FromStr for ExpectedSeal {
 /// A journal differs from the expected seal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealMismatch {
-    /// There is another seal at that number.
+    /// The journal has a different chain hash at the given sequence number.
     #[error(
         "numbers up to {upto} have the chain {found}, and {expected} was written down: every record is intact, but the history has \
          changed since. It was rewritten, or the chain is another logger's: each has its own"
     )]
     Chain {
-        /// The last number that the chain covers.
+        /// The sequence number of the last record that the hash covers.
         upto: u64,
-        /// The chain of the journal.
+        /// The chain hash computed from the journal.
         found: Digest,
         /// The expected chain.
         expected: Digest,
     },
-    /// No full segment ends at that number.
+    /// No full segment ends at the given sequence number.
     #[error(
         "no full segment ends with number {upto}{}: this is another logger's chain, or this log was cut or set aside since \
          then (its logger has said so)",
         sealed.map_or_else(|| ", and nothing is sealed".to_owned(), |last| format!(", the last one ends with {last}"))
     )]
     NoSuchEnd {
-        /// The expected number.
+        /// The sequence number at which a segment was expected to end.
         upto: u64,
-        /// The last sealed number.
+        /// The sequence number at which the last full segment ends, if there is one.
         sealed: Option<u64>,
     },
 }
 
 impl VerifiedJournal {
-    /// Compares the journal with an expected seal.
+    /// Checks the journal against a chain hash that was recorded earlier.
     ///
     /// # Errors
-    /// They differ.
+    /// The hash differs, or no full segment ends at the expected sequence number.
     pub fn compare(&self, expected: &ExpectedSeal) -> Result<(), SealMismatch> {
         let ExpectedSeal { chain: expected, upto } = *expected;
         match self.seals.iter().find(|seal| seal.last == upto) {

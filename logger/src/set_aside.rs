@@ -1,4 +1,5 @@
-//! Keeps committed records that a new history overrules, in journals of their own beside the logger's.
+//! Preserves committed records that a new history has dropped, by copying them to a separate journal before
+//! they are truncated.
 
 use anyhow::Context;
 use journal::{Expected, Journal, Options};
@@ -6,27 +7,31 @@ use std::fs::File;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-/// The folder in the logger's directory.
+/// The subdirectory of the logger's directory that holds the copies.
 const FOLDER: &str = "set-aside";
-/// A file in it that says that no operator has accepted the loss. The operator deletes it.
+/// A marker file in `FOLDER` that flags a loss which no operator has accepted. The operator deletes it to
+/// clear the alarm.
 const LOST: &str = "LOST";
 const SEGMENT_LEN: u64 = 4 << 20;
 
-/// Why committed records leave a journal.
+/// Why committed records are being removed from a journal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Overruled {
-    /// An operator has accepted their loss, or they only follow from frames that have left.
+    /// An operator has accepted the loss, or the records are events derived from frames that were already
+    /// removed.
     Knowingly,
-    /// The cluster has continued without them, and does not know it.
+    /// The cluster has continued without the records and is unaware of the loss.
     Unnoticed,
 }
 
-/// The file whose existence says that the logger with this directory holds acknowledged frames that the cluster has lost.
+/// Returns the path of the marker file that exists while this logger holds acknowledged frames that the
+/// cluster has lost.
 pub(crate) fn loss_marker(data: &Path) -> PathBuf {
     data.join(FOLDER).join(LOST)
 }
 
-/// Copies the records after this number. All is on the disk when this returns.
+/// Copies the records after sequence number `after` to a new journal under `set-aside/`. The copy is durable
+/// when this returns.
 pub(crate) fn copy(journal: &mut Journal, after: u64, overruled: Overruled) -> anyhow::Result<()> {
     journal.write_staged();
     let (from, last) = (journal.dir(), journal.next() - 1);

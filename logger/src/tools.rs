@@ -1,4 +1,4 @@
-//! The commands that read a journal: `lockstep log ...`, and the same in the logger's binary.
+//! The journal inspection commands, available as `lockstep log ...` and as subcommands of the logger binary.
 
 use crate::ExpectedSeal;
 use anyhow::Context;
@@ -45,7 +45,7 @@ impl JournalTool {
     }
 }
 
-/// Checks every record. An error names the damage, its place and what to do.
+/// Verifies every record. An error describes the damage, its location and the remedy.
 fn verify(directory: &Path, expect: Option<&ExpectedSeal>) -> anyhow::Result<()> {
     let mut out = std::io::stdout().lock();
     let verified = crate::verify(directory, &mut |progress| {
@@ -74,7 +74,8 @@ fn dump(schema: &dyn Schema, directory: &Path, from: u64, to: u64) -> anyhow::Re
     let mut out = BufWriter::new(std::io::stdout().lock());
     let summary = crate::dump(schema, directory, from, to, &mut out)?;
     out.flush().context("cannot write to standard output")?;
-    // The notice is for people: a script may read both outputs as records.
+    // Print the notice only to a terminal, because a script that merges stdout and stderr would parse it as a
+    // record.
     if let Some(last) = summary.left_out_upto.filter(|_| std::io::stderr().is_terminal()) {
         let archive = directory.join("archive");
         let place = if archive.is_dir() {

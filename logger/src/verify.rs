@@ -1,4 +1,4 @@
-//! Verifies a whole journal, while its logger runs or afterwards.
+//! Verifies a whole journal, whether or not its logger is running.
 
 use crate::seals::SealChain;
 use journal::{Expected, JournalError, Progress, Seal, Stream, scan};
@@ -7,41 +7,44 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use wire::Position;
 
-/// Records between two reports of progress.
+/// The number of records between two progress callbacks.
 const RECORDS_PER_REPORT: u64 = 1 << 16;
 
-/// The result for a journal without damage. It may end with an incomplete record.
+/// The summary of a journal that passed verification. It may still end with a torn record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VerifiedJournal {
-    /// Its content.
+    /// Whether the journal holds frames or events.
     pub stream: Stream,
-    /// The cluster, by [`wire::cluster_id`].
+    /// The cluster id, as computed by [`wire::cluster_id`].
     pub cluster: u64,
-    /// Segments.
+    /// The number of segments scanned.
     pub segments: usize,
-    /// Records. Each has a valid checksum and number, and each frame a valid epoch and chain.
+    /// The number of records. Each has a valid checksum and sequence number, and each frame also a valid
+    /// epoch and hash chain.
     pub records: u64,
-    /// The position before the first record. That of an event has only the number.
+    /// The position before the first record. For events, only `seq` is set.
     pub before: Position,
-    /// The position of the last record; `before` without one.
+    /// The position of the last record, or `before` if the journal is empty.
     pub last: Position,
     /// Bytes of an incomplete record at the end. A running logger may be writing it.
     pub torn_bytes: u64,
-    /// The last synced number at the start of the verification.
+    /// The sync watermark at the start of the verification.
     pub synced: Option<u64>,
-    /// The chain of seals, computed from the segments. For archived segments that are missing, the stored seals are used.
+    /// The chain of seals, computed from the segments. For archived segments that are missing, the stored
+    /// seals are used.
     pub seals: Vec<Seal>,
     /// The number of missing archived segments.
     pub unseen: usize,
 }
 
-/// Checks every record of a journal, and compares each full segment with its seal. An incomplete record at the end is no
-/// damage: the next start removes it.
+/// Verifies every record of a journal, and compares each full segment with its stored hash (seal). A torn
+/// record at the end does not count as damage, because the next startup truncates it.
 ///
 /// # Errors
-/// The journal is damaged; the error names the file, the offset and the number.
+/// The journal is damaged. The error gives the file, offset and sequence number.
 pub fn verify(dir: &Path, progress: &mut dyn FnMut(Progress)) -> Result<VerifiedJournal, JournalError> {
-    // This is read before the scan, since later syncs may lie behind the end that the scan finds.
+    // Read the sync watermark before scanning. A running logger could otherwise raise it past the end that
+    // the scan found, which would look like lost records.
     let synced = journal::read_watermark(dir);
     let mut chain = SealChain::begin(dir)?;
     let (mut records, mut segment) = (0, usize::MAX);

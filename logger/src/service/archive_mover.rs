@@ -1,5 +1,5 @@
-//! The thread that moves archived segments to another disk. Seals and a snapshot go with them, so that the archive alone is enough
-//! for a restore.
+//! The thread that moves archived segments to another disk. Seals and a snapshot go with them, so that the
+//! archive alone is enough for a restore.
 
 use anyhow::Context;
 use archive::SnapshotStore;
@@ -9,23 +9,23 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use wire::Seq;
 
-/// How often the archive is searched for segments that belong on another disk.
+/// How often to check for archived segments to move.
 const MOVE_INTERVAL: Duration = Duration::from_secs(1);
 const NICE: i32 = 15;
 
 /// Moves the archives of one logger.
 #[derive(Debug)]
 pub(super) struct ArchiveMover {
-    /// The directory on the other disk.
+    /// The root directory of the long-term archive, usually on another disk.
     pub(super) root: PathBuf,
-    /// The logger's directory, and its name.
+    /// The logger's data directory. `node` is the logger's name, used as its subdirectory under `root`.
     pub(super) data: PathBuf,
     pub(super) node: String,
 }
 
 impl ArchiveMover {
-    /// Moves archived segments until the shutdown. An error is no failure of the logger: the segments stay where they are, and this
-    /// is tried again.
+    /// Moves archived segments until shutdown. Errors are not fatal: the segments stay where they are and the
+    /// move is retried.
     pub(super) fn run(&self, shutdown: &Shutdown) {
         lower_priority(NICE);
         let mut last_error = None;
@@ -64,7 +64,8 @@ impl ArchiveMover {
         Ok(true)
     }
 
-    /// The archive keeps the newest snapshot that its frames reach, and the next one, which later segments will reach.
+    /// Keeps two snapshots in the archive: the newest at or before the last archived frame, and the next one,
+    /// which becomes usable once more segments are archived.
     fn copy_snapshot(&self, store: &Path, archived: Seq) -> anyhow::Result<()> {
         let (own, copies) = (
             SnapshotStore::open_read_only(&self.data.join("snapshots")),

@@ -1,4 +1,5 @@
-//! The other copies of a logger's journals: its peers, and the directories of the archive.
+//! Locates other copies of a logger's journals, at peer loggers and in the archive, and repairs damage from
+//! them.
 
 use archive::{HistoryClient, PeerSource};
 use cluster::Role;
@@ -12,15 +13,16 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-/// A starting logger asks the others again at this interval, and says so after this many attempts.
+/// How often a starting logger retries its peers. It logs a message once every `ATTEMPTS_PER_MESSAGE`
+/// attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const ATTEMPTS_PER_MESSAGE: u64 = 40;
 
-/// Where copies are, and the metrics of repairs.
+/// The sources from which damage can be repaired, and the repair metrics.
 #[derive(Clone, Debug)]
 pub(super) struct Copies {
     pub(super) peers: Vec<Peer>,
-    /// Those of them that keep a journal of events.
+    /// The peers that keep an event journal.
     pub(super) event_peers: Vec<Peer>,
     cluster: u64,
     archive: Option<PathBuf>,
@@ -59,7 +61,7 @@ impl Copies {
         if stream == Stream::Frames { &self.peers } else { &self.event_peers }
     }
 
-    /// The peers, then the archive.
+    /// Returns the repair sources for `stream` in order of preference: peers first, then archive directories.
     pub(super) fn sources(&self, stream: Stream) -> Vec<Box<dyn RecordSource>> {
         let peers =
             self.peers_with(stream).iter().map(|peer| Box::new(PeerSource(*peer)) as Box<dyn RecordSource>);
@@ -70,7 +72,7 @@ impl Copies {
         peers.chain(archived).collect()
     }
 
-    /// The directories of the archive with segments of this stream and cluster, of any logger.
+    /// Lists the archive directories, from any logger, that hold segments of this cluster and stream.
     fn archived(&self, stream: Stream) -> Vec<PathBuf> {
         let within =
             |dir: PathBuf| std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
@@ -98,8 +100,8 @@ impl Copies {
             .collect()
     }
 
-    /// Repairs what a starting logger has found. While a logger that may have the only intact copy cannot be asked, this waits. False
-    /// if there is no repair.
+    /// Repairs damage found at startup, and returns false if that is impossible. Blocks and retries while an
+    /// unreachable peer might have the only intact copy.
     pub(super) fn repair(
         &self,
         dir: &Path,
@@ -137,8 +139,9 @@ impl Copies {
         Ok(false)
     }
 
-    /// For a logger with an empty log: if the archive has a history of this cluster, waits until another logger has one too. The first
-    /// epoch needs all loggers, so no empty exchange opens beside its archive.
+    /// Keeps a cluster from starting empty when its archive shows that it has history. If the archive has
+    /// frames, a logger with an empty log blocks here until a peer reports history too. This holds up the
+    /// first epoch, which needs every logger.
     pub(super) fn await_history(&self, shutdown: &Shutdown) -> anyhow::Result<()> {
         let Some(archived) = self.archived(Stream::Frames).pop() else { return Ok(()) };
         let has_history = |peer: &Peer| {
@@ -169,7 +172,7 @@ impl Copies {
     }
 }
 
-/// What an error says of the damage, without its advice to the operator.
+/// Describes the damage in `error`, omitting the advice to the operator.
 pub(super) fn cause_of(error: &JournalError) -> String {
     match error {
         JournalError::Damaged { file, offset, number, fault, .. } => {

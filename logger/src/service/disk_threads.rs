@@ -1,7 +1,8 @@
-//! The threads that wait for the disk, so that the writing thread never does.
+//! Background threads that do the blocking disk work, so that the writer thread does not stall.
 //!
-//! One thread syncs at an interval, prepares segments, and seals and archives full ones.
-//! With the durability `synced`, one more thread syncs the log after each group of appends, and wakes the writing thread to acknowledge them.
+//! The maintenance thread syncs periodically, preallocates segments, and seals and archives full ones. With
+//! durability `synced`, a second thread performs group commit: it syncs the log after each batch of appends
+//! and wakes the writer to acknowledge them. A failed sync stops the logger.
 
 use super::history_server::ArchiveLimit;
 use crate::LogRateLimit;
@@ -14,15 +15,17 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wire::Nanos;
 
-/// Bytes of a full segment that are read for its seal between two pauses. That takes a fraction of a millisecond, so syncs
-/// and other threads on this core do not wait longer, and still sealing is faster than any writer.
+/// How many bytes of a segment to verify and hash between pauses. One step takes a fraction of a millisecond,
+/// which bounds the delay for syncs and other threads on this core, yet sealing still outpaces any writer.
 const SEALED_BYTES_PER_PAUSE: u64 = 128 << 10;
-/// The same for records that are not checked again, which takes a quarter of the time.
+/// How many bytes of a freshly written segment to hash between pauses. Its records are not verified again,
+/// which is four times faster.
 const FRESH_BYTES_PER_PAUSE: u64 = 512 << 10;
-/// Records that were appended within this time, or twice that, are taken to be in the page cache.
+/// Records are assumed to stay in the page cache for this long after being appended, or up to twice as long
+/// because of coarse sampling.
 const FRESH_FOR: Nanos = Nanos(30 * Nanos::SECOND.0);
 const SEALING_PAUSE: Duration = Duration::from_millis(1);
-/// The longest sleep of a thread. It checks for a shutdown in between.
+/// The longest that a disk thread sleeps before checking for shutdown.
 const MAX_SLEEP: Duration = Duration::from_millis(50);
 
 /// Histograms of the duration of syncs, by journal.
@@ -37,7 +40,7 @@ impl SyncMetrics {
         Self(all)
     }
 
-    /// Measures the syncs of a journal.
+    /// Wraps `syncer` so that its sync durations are recorded under the label `journal`.
     pub(super) fn measure(&self, journal: &'static str, syncer: Syncer, clock: Clock) -> TimedSyncer {
         TimedSyncer { syncer, clock, duration: self.0.get_or_create_owned(&[("journal", journal)]) }
     }
@@ -61,7 +64,7 @@ impl TimedSyncer {
     }
 }
 
-/// The work of the thread that runs at an interval.
+/// The periodic work of the maintenance thread.
 pub(super) struct DiskTasks {
     /// Journals that are synced at each interval.
     pub(super) synced: Vec<TimedSyncer>,
@@ -70,8 +73,9 @@ pub(super) struct DiskTasks {
     pub(super) schedule: SyncSchedule,
 }
 
-/// The loggers sync at different moments of the same interval. So the best synced log is only a part of the interval behind,
-/// and loggers that share a disk do not all use it at once. This is only an optimisation: the hosts' clocks may differ.
+/// Staggers the loggers' syncs across the sync interval. The most recently synced log then lags by only a
+/// fraction of the interval, and loggers that share a disk do not contend for it. This is only an
+/// optimisation, so clock skew between hosts is harmless.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SyncSchedule {
     every: Nanos,
@@ -80,7 +84,7 @@ pub(super) struct SyncSchedule {
 }
 
 impl SyncSchedule {
-    /// The schedule of the logger with this index.
+    /// Creates the schedule for logger `index` out of `loggers`, each syncing once per `every`.
     pub(super) fn of(every: Nanos, index: usize, loggers: usize) -> Self {
         Self { every, offset: Nanos(every.0 * index as u64 / loggers.max(1) as u64) }
     }
@@ -92,22 +96,23 @@ impl SyncSchedule {
     }
 }
 
-/// A journal and its maintenance.
+/// The maintenance thread's state for one journal.
 pub(super) struct MaintainedJournal {
     pub(super) journal: &'static str,
     pub(super) stream: Stream,
     pub(super) syncer: Syncer,
-    /// Limits what may be archived; `None`: nothing is.
+    /// The snapshot before which segments may be archived. `None` disables archiving.
     pub(super) archive_limit: Option<ArchiveLimit>,
     pub(super) freshness: Freshness,
 }
 
-/// Tells which records were appended a short time ago, by two earlier ends of the journal.
+/// Estimates which records were appended recently, from two samples of (time, last appended record).
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Freshness(Option<[(Nanos, u64); 2]>);
 
 impl Freshness {
-    /// The last record that is not fresh.
+    /// Updates the samples and returns the sequence number of the last record that is too old to count as
+    /// fresh.
     fn update(&mut self, now: Nanos, appended: u64) -> u64 {
         let [older, newer] = self.0.get_or_insert([(now, appended); 2]);
         match now.since(newer.0).0 / FRESH_FOR.0 {
@@ -120,7 +125,7 @@ impl Freshness {
 }
 
 impl MaintainedJournal {
-    /// Reads a part of a full segment for its seal. False if all full segments are sealed.
+    /// Hashes the next chunk of an unsealed full segment. Returns false if there is nothing to seal.
     fn seal(&mut self, now: Nanos) -> Result<bool, JournalError> {
         let old = self.freshness.update(now, self.syncer.appended());
         let sealing = match self.syncer.first_unsealed() {
@@ -133,7 +138,8 @@ impl MaintainedJournal {
         Ok(sealing != Sealing::Done)
     }
 
-    /// Archives segments, if the limit has moved. After an error this is tried again when it moves next.
+    /// Archives segments if the archive limit has been updated. After an error, the next update triggers a
+    /// retry.
     fn archive(&mut self) {
         let Some(oldest) = self.archive_limit.as_ref().and_then(ArchiveLimit::take) else { return };
         let snapshot = oldest.position.seq;
@@ -158,7 +164,7 @@ impl MaintainedJournal {
     }
 }
 
-/// Logs now and then that the disk is full, and lets the caller try again.
+/// Turns a disk-full error into `Ok(None)` with a rate-limited warning, so that the caller can retry later.
 fn unless_full<T>(
     result: Result<T, JournalError>,
     log_rate_limit: &mut LogRateLimit,
@@ -175,8 +181,8 @@ fn unless_full<T>(
     }
 }
 
-/// Syncs and maintains journals until the shutdown, and once more. After a failed sync the logger must end, since its
-/// acknowledgements could not be relied on.
+/// Syncs and maintains the journals until shutdown, then syncs one last time. A failed sync is fatal, because
+/// the logger's acknowledgements could no longer be trusted.
 pub(super) fn maintain_journals(
     mut tasks: DiskTasks,
     clock: Clock,
@@ -236,8 +242,8 @@ fn seal_and_archive(
     Ok(())
 }
 
-/// Syncs after appends, which unpark this thread; those that happen during a sync share the next one. Wakes the writing
-/// thread after each sync.
+/// The group-commit loop. The writer unparks this thread after appending, and all appends made during one
+/// sync share the next. After each sync, the writer is woken to send its acknowledgement.
 pub(super) fn group_commit(
     mut log: TimedSyncer,
     writer: &OnceLock<Arc<Waker>>,
@@ -253,7 +259,7 @@ pub(super) fn group_commit(
         } else if last {
             return Ok(());
         } else {
-            // An unpark since the check is not lost: it ends this sleep at once.
+            // No wakeup is lost here: an unpark since the check above makes this call return immediately.
             std::thread::park_timeout(MAX_SLEEP);
         }
     }

@@ -1,4 +1,4 @@
-//! Computes events that no other journal has from this logger's own log.
+//! Regenerates events that no other journal has by replaying this logger's own log.
 
 use archive::{EventComputer, SnapshotStore};
 use engine_state::Replayer;
@@ -6,9 +6,10 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use wire::Outbound;
 
-/// Events are passed on in pieces of about this many bytes.
+/// Regenerated events are sent in chunks of about this many bytes.
 const PIECE_LEN: usize = 256 << 10;
-/// The replay has caught up when the log has grown by fewer frames during a pass. Engines still have the later events.
+/// The replay counts as caught up once a pass executes fewer than this many frames. The engines can
+/// retransmit the remaining events.
 const CAUGHT_UP_FRAMES: u64 = 1_000;
 
 #[derive(Debug)]
@@ -16,12 +17,12 @@ pub(super) struct EventRebuild {
     replayer: Replayer,
     log: PathBuf,
     snapshots: SnapshotStore,
-    /// The event that was requested last.
+    /// The first event of the previous request, used to recognise a retry.
     requested: AtomicU64,
 }
 
 impl EventRebuild {
-    /// For the logger with this directory.
+    /// Creates a rebuilder that reads the log and snapshots in the logger's directory `data`.
     pub(super) fn new(replayer: Replayer, data: &std::path::Path) -> Self {
         Self {
             replayer,
@@ -31,12 +32,13 @@ impl EventRebuild {
         }
     }
 
-    /// The first event that it can compute.
+    /// The earliest event that the local log and snapshots can regenerate.
     pub(super) fn first_event(&self) -> Option<Outbound> {
         engine_state::first_event(&self.log, &self.snapshots)
     }
 
-    /// Counts the events in `sent`, also if it fails later.
+    /// Replays the log and sends the events from `from` on. The count is kept in `sent` so that it is
+    /// available even after an error.
     fn replay(
         &self,
         from: Outbound,
@@ -63,7 +65,8 @@ impl EventRebuild {
 
 impl EventComputer for EventRebuild {
     fn compute(&self, from: Outbound, send: &mut dyn FnMut(Vec<u8>) -> bool) -> bool {
-        // A replay takes the memory of an engine. After the first request the other engines are asked, which mostly have the event.
+        // A replay needs as much memory as an engine, so decline the first request unless it starts at the
+        // very beginning. The logger then asks the other engines, which usually have the event.
         let is_repeated = self.requested.swap(from.0, Ordering::Relaxed) == from.0;
         let Some(first) = self.first_event().filter(|first| *first <= from) else { return false };
         if !is_repeated && from != first {

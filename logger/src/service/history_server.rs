@@ -1,4 +1,5 @@
-//! Serves history and snapshots over TCP, and derives from the stored snapshots how much of the journals may be archived.
+//! Serves history and snapshots over TCP, and uses the stored snapshots to decide how much of the journals
+//! may be archived.
 
 use anyhow::Context;
 use archive::{HistoryServer, HistoryServerSettings, JournalEpoch, SnapshotInfo, SnapshotStore};
@@ -7,7 +8,8 @@ use node::{NodeEntry, Shutdown};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The snapshot before which a journal may be archived.
+/// Passes the oldest retained snapshot to the maintenance thread. Segments that end before it may be
+/// archived.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ArchiveLimit(Arc<Mutex<Option<SnapshotInfo>>>);
 
@@ -16,20 +18,21 @@ impl ArchiveLimit {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = oldest;
     }
 
-    /// The limit, if it has moved since the last call.
+    /// Takes the limit, if it has been updated since the last call.
     pub(super) fn take(&self) -> Option<SnapshotInfo> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 }
 
-/// The limits of both journals.
+/// The archive limits for the log and the event journal.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ArchiveLimits {
     pub(super) log: ArchiveLimit,
     pub(super) events: ArchiveLimit,
 }
 
-/// Listens at the node's address. The archive limits move only if the configuration wants an archive.
+/// Opens the history server at the node's address. The returned archive limits are updated only with
+/// `retain = "since-snapshot"`.
 pub(super) fn open(
     configuration: &Configuration,
     node: &NodeEntry,
@@ -78,13 +81,14 @@ pub(super) fn serve(service: HistoryServer, shutdown: &Shutdown) -> anyhow::Resu
     service.run(&|| shutdown.requested()).context("cannot serve history any more")
 }
 
-/// The oldest retained snapshot, once there are enough of them. If one is damaged, there are others.
+/// Returns the oldest of the newest `keep` snapshots, or `None` if there are fewer. Archiving only before
+/// that one leaves fallbacks in case a snapshot is damaged.
 fn oldest_retained(store: &SnapshotStore, keep: usize) -> Option<SnapshotInfo> {
     let newest = store.list().ok()?.into_iter().rev();
     newest.filter_map(|seq| store.head(seq).ok()).nth(keep - 1).map(|head| head.info)
 }
 
-/// The seal that an operator writes down.
+/// Formats the log's latest chain hash, so that an operator can record it for later verification.
 fn seal_summary(log: &Path) -> String {
     match journal::read_seals(log) {
         Ok(seals) => match seals.head() {

@@ -1,4 +1,5 @@
-//! Remembers across restarts how much of the log is committed, and reports frames that the cluster has lost.
+//! Persists the log's commit position across restarts, and raises an alarm if the cluster has lost committed
+//! frames.
 
 use crate::set_aside::loss_marker;
 use node::metrics::Gauge;
@@ -10,18 +11,20 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use wire::{Chain, Epoch, Position, Seq};
 
-/// It is not synced, and has no checksum: a position counts only if the log holds it.
+/// The file that stores the commit position. It needs neither a sync nor a checksum, because the position is
+/// used only if the log contains it.
 const FILE: &str = "committed";
 const INTERVAL: Duration = Duration::from_millis(500);
 
 const RIVAL: &str = "ACKNOWLEDGED ORDERS MAY BE LOST: the other loggers commit in an epoch that this one cannot follow, so their disks have \
     gone back in time. Keep this logger's data directory, and see \"Acknowledged orders were lost\" in the runbook";
 
-/// The duty cycle writes here, and a thread of its own does the rest.
+/// Receives the commit position from the writer thread, and stores it and reports losses on a background
+/// thread.
 #[derive(Clone, Debug)]
 pub(super) struct LossWatch {
     data: PathBuf,
-    /// The last committed position of the log, and whether a rival leader commits.
+    /// The log's last committed position, and whether a leader that this logger rejects keeps committing.
     state: Arc<Mutex<(Position, bool)>>,
     is_lost: Gauge,
 }
@@ -38,7 +41,7 @@ impl LossWatch {
         Self { data: started.description.data_of(&started.node), state, is_lost }
     }
 
-    /// What the last process has stored.
+    /// Reads the commit position that the previous process stored.
     pub(super) fn stored(&self) -> Option<Position> {
         let bytes = std::fs::read(self.data.join(FILE)).ok()?;
         let (epoch, rest) = bytes.split_first_chunk()?;
@@ -47,7 +50,8 @@ impl LossWatch {
         Some(Position { epoch: Epoch(u32::from_le_bytes(*epoch)), seq: Seq(u64::from_le_bytes(*seq)), chain })
     }
 
-    /// This does not wait. Returns false if it was skipped.
+    /// Passes new state to the background thread without blocking. Returns false if the lock was busy and the
+    /// caller must retry.
     pub(super) fn set(&self, state: (Position, bool)) -> bool {
         self.state.try_lock().map(|mut shared| *shared = state).is_ok()
     }
@@ -57,7 +61,7 @@ impl LossWatch {
         loop {
             let is_last = done.requested();
             let (committed, has_rival) = *self.state.lock().unwrap_or_else(PoisonError::into_inner);
-            // A disk that fails is reported by the log's writes.
+            // Ignore write errors here. Writes to the log will report a failing disk.
             if committed != stored && self.store(committed).is_ok() {
                 stored = committed;
             }

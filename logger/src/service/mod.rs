@@ -1,4 +1,5 @@
-//! The logger as a service of its process: one thread writes the logs and answers requests, others wait for the disk.
+//! Runs a logger in a real process. One thread appends to the journals and serves retransmit requests, while
+//! background threads do the blocking disk work.
 
 mod archive_mover;
 mod copies;
@@ -29,7 +30,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread::{JoinHandle, Thread};
 use wire::{Nanos, Position};
 
-/// A logger that stops receives outstanding frames for no longer than this.
+/// The longest that a logger waits for outstanding frames during shutdown.
 const DRAIN_TIMEOUT: Nanos = Nanos::SECOND;
 
 /// Opens a logger. Its log is verified first.
@@ -39,7 +40,8 @@ const DRAIN_TIMEOUT: Nanos = Nanos::SECOND;
 pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Result<Box<dyn Service>> {
     let Started { description: configuration, node: entry, clock, shutdown, .. } = started;
     let mut threads = DiskThreads::default();
-    // This comes first, so that loggers that start together reach each other.
+    // Start the history server before opening the journals, so that loggers that start together can fetch
+    // from each other.
     let (event_epoch, damage) = (JournalEpoch::default(), DamageReports::default());
     let (service, limits) = history_server::open(configuration, entry, event_epoch.clone(), damage.clone())?;
     threads.start("service", shutdown, move |done| history_server::serve(service, done))?;
@@ -118,7 +120,8 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
     }))
 }
 
-/// The threads that wait for the disk. They end after the last cycle of the service, and stop it if they fail.
+/// The logger's background threads. They are stopped after the service's last duty cycle, and a failure in
+/// any of them stops the service.
 #[derive(Debug, Default)]
 struct DiskThreads {
     done: Shutdown,
@@ -126,7 +129,7 @@ struct DiskThreads {
 }
 
 impl DiskThreads {
-    /// Starts a thread whose end stops the service.
+    /// Spawns an essential thread: if it exits, the service shuts down.
     fn start(
         &mut self,
         name: &str,
@@ -140,10 +143,10 @@ impl DiskThreads {
         Ok(thread)
     }
 
-    /// Ends them.
+    /// Stops all threads and waits for them to exit.
     ///
     /// # Errors
-    /// One of them has failed.
+    /// A thread failed or panicked.
     fn join(&mut self) -> anyhow::Result<()> {
         self.done.request();
         let mut ended = Ok(());
@@ -172,18 +175,18 @@ struct LoggerService {
     waker: Arc<OnceLock<Arc<Waker>>>,
     /// The end of the log when the syncing thread was last woken.
     woken_at: Position,
-    /// The last reported duplicate of this process.
+    /// The address of the duplicate process last reported to the health check, if any.
     duplicate: Option<SocketAddr>,
     /// The epoch to which the stored events belong, for the history server.
     event_epoch: JournalEpoch,
-    /// Takes the damage that the node meets to the scrubber.
+    /// Forwards reports of corrupt records to the scrubber.
     damage: DamageReports,
     loss_watch: LossWatch,
-    /// What it was told last.
+    /// The state last passed to `loss_watch`.
     watched: (Position, bool),
-    /// The work of the last cycle.
+    /// The amount of work done in the last duty cycle. Zero means idle.
     last_work: usize,
-    /// A logger that was asked to stop receives outstanding frames until then.
+    /// During shutdown, the deadline for receiving outstanding frames.
     drain_until: Option<Nanos>,
 }
 
@@ -229,14 +232,15 @@ impl Duty for LoggerService {
     }
 
     fn on_start(&mut self, idle: &Idle) {
-        // A node is started once.
+        // `on_start` is called only once, so the waker cannot already be set.
         let _ = self.waker.set(idle.waker());
     }
 }
 
 impl Service for LoggerService {
-    /// Receives what is still on its way, and what is known to be missing. An operator who stops a cluster stops the sequencer
-    /// first, so no node could send it to the next process of this logger.
+    /// Delays shutdown until in-flight and missing frames have arrived, or the drain timeout expires. When a
+    /// whole cluster is stopped, the sequencer stops first, so no node may be able to resend them after the
+    /// restart.
     fn finish(&mut self, now: Nanos) -> anyhow::Result<bool> {
         let until = *self.drain_until.get_or_insert(now.saturating_add(DRAIN_TIMEOUT));
         let missing = self.node.lag();
@@ -251,7 +255,7 @@ impl Service for LoggerService {
 
     fn close(self: Box<Self>) -> anyhow::Result<()> {
         let Self { node, mut threads, .. } = *self;
-        // Only after a clean end may the node note that everything is on the disk.
+        // Record a clean shutdown only if every disk thread has exited without an error.
         threads.join()?;
         node.close()
     }

@@ -17,13 +17,13 @@ use wire::{Incarnation, Position, Seq};
 /// A logger over UDP, on a real disk.
 pub(super) type LoggerOnDisk = LoggerNode<Multicast, Journal, PromiseFile>;
 
-/// They sync the journals in the disk's threads.
+/// The handles with which the disk threads sync the two journals.
 pub(super) struct Syncers {
     pub(super) frames: Syncer,
     pub(super) events: Option<Syncer>,
 }
 
-/// The options of a journal of this cluster.
+/// Builds the journal options for `stream` from the cluster's configuration.
 pub(super) fn options(started: &Started, stream: Stream) -> Options {
     let configuration = &started.description;
     Options {
@@ -35,7 +35,8 @@ pub(super) fn options(started: &Started, stream: Stream) -> Options {
     }
 }
 
-/// Opens the node.
+/// Verifies and repairs the journals, catches up from peers if the logger has no incarnation, and opens the
+/// node.
 pub(super) fn open(
     started: &Started,
     copies: &Copies,
@@ -108,7 +109,7 @@ pub(super) fn open(
     let syncers = Syncers { frames: frames.syncer(), events: events.as_ref().map(Journal::syncer) };
     let event_stream = events.is_some().then(|| configuration.follow_events(node)).transpose()?;
     let disk = LoggerDisk { frames, events, promise_store, unsynced };
-    // A logger never begins with a snapshot.
+    // The check can accept anything, because a logger's catch-up never restores from a snapshot.
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: |_| Ok(()) };
     let ports = LoggerPorts {
         control: started.control_group()?,
@@ -121,7 +122,8 @@ pub(super) fn open(
         status_publisher: StatusPublisher::open(configuration, node)?,
     };
     let node = LoggerNode::open(LoggerSettings::of(configuration, node, started.token()), ports, disk)?;
-    // The end of the affected incarnation is on the disk now.
+    // If a sync had failed, `LoggerNode::open` has now durably ended the incarnation, so the marker can be
+    // cleared.
     for syncer in syncers.events.iter().chain([&syncers.frames]) {
         syncer.forget_failed_sync()?;
     }

@@ -1,33 +1,34 @@
-//! Tells whether unsynced data of the last process is lost. The page cache is dropped when the host restarts, and when a
-//! file system is unmounted, for example after an I/O error.
+//! Detects whether the previous process's unsynced writes may have been lost. The page cache is dropped when
+//! the host reboots or a file system is unmounted, for example after an I/O error.
 
 use anyhow::Context;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-/// Linux writes another text here at each boot.
+/// Holds an id that Linux regenerates at each boot.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
-/// Tests change this environment variable to simulate a restart of the host. Its value is noted behind the boot identifier,
-/// so it never hides a real restart. If it stays set by mistake, a logger may end an incarnation without need; it never
-/// loses a frame.
+/// Tests change this environment variable to simulate a reboot. Its value is appended to the real boot id, so
+/// it cannot hide a real reboot. If it is left set by mistake, a logger may end its incarnation needlessly
+/// but never loses a frame.
 const PRETENDED_BOOT: &str = "LOCKSTEP_PRETENDED_BOOT";
 /// The directories of a logger. Each may be on its own disk.
 const DIRECTORIES: [&str; 3] = [".", "log", "events"];
-/// The text for a mount without an identity.
+/// The placeholder for a mount whose identity cannot be determined.
 const UNKNOWN_MOUNT: &str = "unknown";
 
-/// The boot and the mounts, now and at the last start. The notes are never synced, so that they are lost with other unsynced
-/// data.
+/// Compares the current boot and mount ids with those recorded at the previous startup. The marker files are
+/// deliberately never synced, so that they are lost along with other unsynced data.
 pub(super) struct PageCache {
     data: PathBuf,
     boot: Note,
     mounts: Note,
-    /// Whether the watermark of the log is cached. Only its logger reads it.
+    /// Whether `log/SYNCED` was in the page cache at startup. Only the logger reads that file, so this
+    /// indicates that the cache has survived.
     is_watermark_cached: bool,
 }
 
-/// A small file, with its former and its new content.
+/// A marker file, with its content from the previous startup and its current value.
 struct Note {
     path: PathBuf,
     before: Option<String>,
@@ -35,7 +36,8 @@ struct Note {
 }
 
 impl PageCache {
-    /// Reads the notes. This must be called before the journals are read.
+    /// Reads the marker files. Call this before opening the journals, which would pull the watermark into the
+    /// page cache.
     pub(super) fn read(data: &Path) -> anyhow::Result<Self> {
         let pretended = std::env::var_os(PRETENDED_BOOT).map(|text| text.to_string_lossy().into_owned());
         if let Some(text) = &pretended {
@@ -64,16 +66,16 @@ impl PageCache {
         }
         match &self.mounts.before {
             Some(before) if !before.contains(UNKNOWN_MOUNT) => *before != self.mounts.now,
-            // An older release ran last, or the file system has no identity. The watermark is cached only if nothing was
-            // unmounted since.
+            // There are no mount ids to compare, because an older release ran last or the file system has
+            // none. Fall back on the watermark file, which is still cached only if there was no unmount.
             _ => !self.is_watermark_cached,
         }
     }
 
-    /// Notes the present boot and mounts. This must be called after the journals are verified and the promise store is
-    /// written, since a crash before that must not hide the loss.
+    /// Records the current boot and mount ids. Call this only after verifying the journals and updating the
+    /// promise store; otherwise a crash in between would hide the data loss from the next startup.
     pub(super) fn note(&self) -> anyhow::Result<()> {
-        // The journals' directories may have been created since.
+        // Read the mounts again, because the journal directories may have been created since `read`.
         self.mounts.write(&mounts(&self.data))?;
         self.boot.write(&self.boot.now)
     }
@@ -94,12 +96,14 @@ impl Note {
     }
 }
 
-/// One line for each directory: the identity of its file system, and its inode, which differs in a copy.
+/// Describes each directory on one line: its mount id and its inode number. The inode distinguishes a copy
+/// from the original.
 fn mounts(data: &Path) -> String {
     let line = |name: &&str| {
         let path = data.join(name);
         let (identity, found) = (journal::mount_identity(&path), std::fs::metadata(&path));
-        // A logger may have no journal of events. That must not weaken the test of the other directories.
+        // A logger may have no event journal. Report it as absent, because "unknown" would disable the
+        // comparison for the other directories too.
         let Ok(found) = found else { return format!("{name} absent\n") };
         format!("{name} {} inode {}\n", identity.as_deref().unwrap_or(UNKNOWN_MOUNT), found.ino())
     };
@@ -111,7 +115,7 @@ mod tests {
     use super::*;
     use std::fs;
 
-    /// The directory of a logger that ran before.
+    /// Creates a directory that looks as if a logger has run in it.
     fn directory() -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();
         ["log", "events"].iter().for_each(|name| fs::create_dir(dir.path().join(name)).unwrap());
@@ -143,7 +147,7 @@ mod tests {
         read(Some("2")).note().unwrap();
         assert!(!read(Some("2")).was_dropped());
         assert!(read(Some("3")).was_dropped() && read(None).was_dropped());
-        // The same text does not hide a real boot.
+        // A changed boot id is detected even though the simulated suffix is the same.
         let note = dir.path().join("boot-id");
         fs::write(&note, "00000000-0000-4000-8000-000000000000\n2").unwrap();
         assert!(read(Some("2")).was_dropped());

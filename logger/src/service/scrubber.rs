@@ -1,5 +1,6 @@
-//! The thread that reads a logger's files from the disk again and again, slowly, and repairs their damage from other copies: log,
-//! events, their archives, and snapshots. What readers report comes first.
+//! The scrubber thread. It continually re-reads the log, the event journal, their archives and the snapshots
+//! at a limited rate, and repairs damage from other copies. Files that readers have reported as damaged are
+//! checked first.
 
 use super::copies::{CONNECT_TIMEOUT, Copies, cause_of};
 use archive::{DamageReports, HistoryClient, SnapshotError, SnapshotReader, SnapshotStore};
@@ -14,25 +15,26 @@ use std::path::PathBuf;
 use std::time::Duration;
 use wire::Seq;
 
-/// The pause before each pass, so that small logs are not read all the time, and a start has the disk for itself.
+/// The pause before each pass. It keeps small logs from being re-read constantly and leaves the disk free
+/// during startup.
 const PAUSE_BEFORE_PASS: Duration = Duration::from_secs(20);
-/// How often reports are looked for during that pause.
+/// How often to check for damage reports while pausing between passes.
 const REPORT_INTERVAL: Duration = Duration::from_millis(200);
-/// The bytes a second with which a reported segment is read, at least.
+/// The minimum read rate, in bytes per second, for a file that is reported or known to be damaged.
 const URGENT_RATE: u64 = 64 << 20;
 const NICE: i32 = 19;
 
-/// A journal of the running logger.
+/// A live journal to scrub, with the handle needed to repair it.
 pub(super) struct ScrubbedJournal {
     pub(super) dir: PathBuf,
     pub(super) options: Options,
     pub(super) syncer: Syncer,
 }
 
-/// A file that is checked.
+/// Identifies a file to scrub.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ScrubbedFile {
-    /// The index of the journal, and the segment's first number.
+    /// A segment, identified by its journal's index in `journals` and its own first sequence number.
     Segment(usize, u64),
     Snapshot(Seq),
 }
@@ -73,7 +75,7 @@ impl Scrubber {
         Self { journals, snapshots, copies, reports, rate, damaged: BTreeSet::new(), bytes, passes }
     }
 
-    /// Works until the shutdown. Nothing here is a failure of the logger.
+    /// Scrubs until shutdown. Errors are reported but never stop the logger.
     pub(super) fn run(mut self, shutdown: &Shutdown) {
         lower_priority(NICE);
         while !shutdown.requested() {
@@ -84,7 +86,8 @@ impl Scrubber {
                 self.check_reported(shutdown);
                 std::thread::park_timeout(REPORT_INTERVAL);
             }
-            // A pass can take days, and the missing copy may be back.
+            // Retry failed repairs first: an intact copy may be available again, and a full pass can take
+            // days.
             for file in self.damaged.clone() {
                 self.check(file, self.rate.max(URGENT_RATE), shutdown);
             }
@@ -137,7 +140,7 @@ impl Scrubber {
         self.copies.damaged.set(i64::try_from(self.damaged.len()).unwrap_or(i64::MAX));
     }
 
-    /// Repairs one damage after the other, until the segment is intact.
+    /// Scrubs and repairs a segment repeatedly until it is intact or a repair fails.
     fn check_segment(&self, journal: &ScrubbedJournal, first: u64, pace: &Pace<'_>) -> Result<(), String> {
         let mut last_cause = String::new();
         loop {
@@ -164,15 +167,17 @@ impl Scrubber {
 
     fn check_snapshot(&self, seq: Seq, pace: &Pace<'_>) -> Result<(), String> {
         let path = self.snapshots.path(seq);
-        // An older one may have been retired.
+        // The snapshot may have been pruned since it was listed.
         let Ok(file) = File::open(&path) else { return Ok(()) };
-        // The file is not mapped, so this makes the disk deliver it. It is only advice.
+        // Best effort: evict the file from the page cache to force a disk read. This works because snapshots
+        // are not memory-mapped.
         let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed);
         let paced = io::BufReader::with_capacity(SegmentScrub::STEP_LEN, PacedReader { file, pace });
         if SnapshotReader::open(paced).and_then(SnapshotReader::verify).is_ok() || pace.shutdown.requested() {
             return Ok(());
         }
-        // This tells damage from another version, and names the file.
+        // Verify again through the store, whose error names the file and distinguishes damage from an
+        // unsupported version.
         let Err(found @ (SnapshotError::Bad { .. } | SnapshotError::Io { .. })) = self.snapshots.verify(seq)
         else {
             return Ok(());
@@ -200,7 +205,8 @@ struct Pace<'a> {
 }
 
 impl Pace<'_> {
-    /// Counts so many bytes, and waits for their time. False if the logger stops.
+    /// Counts `bytes` as read and sleeps long enough to stay within the rate limit. Returns false on
+    /// shutdown.
     fn wait(&self, bytes: usize) -> bool {
         if !self.shutdown.requested() {
             self.bytes.inc_by(bytes as u64);

@@ -1,50 +1,52 @@
-//! The price of an auction (docs/internals/matching.md, section 5). Engines uncross at it, and market data shows it during the call.
+//! Auction price determination (docs/internals/matching.md, section 5). Engines uncross the book at this
+//! price, and market data publishes it as the indicative price during the call phase.
 
 use crate::{LadderId, Level, OrderStore};
 use wire::terms::Side;
 use wire::{Price, Qty};
 
-/// Where an instrument's orders are, and what else decides its auction price.
+/// The inputs that determine an instrument's auction price.
 #[derive(Clone, Copy, Debug)]
 pub struct Auction {
     /// The ladder of limit buys, by price in ticks.
     pub bids: LadderId,
     /// The ladder of limit sells.
     pub offers: LadderId,
-    /// The tick.
+    /// The tick size, which converts ladder keys to prices.
     pub tick: Price,
     /// The reference price; 0 for none.
     pub reference: Price,
-    /// `None` before rules 6, when market orders stood among the others and the reference price was no candidate.
+    /// The instrument's market orders. `None` before rules version 6, under which market orders rest on the
+    /// limit ladders and the reference price is not a candidate price.
     pub market_orders: Option<MarketOrders>,
 }
 
-/// The orders without a limit.
+/// The market orders that take part in an auction.
 #[derive(Clone, Copy, Debug)]
 pub struct MarketOrders {
-    /// Their ladder. Each side has one level there: [`MarketOrders::key`].
+    /// The ladder that holds the market orders, with one level per side at [`MarketOrders::key`].
     pub ladder: LadderId,
-    /// The protection price of buys at the present reference price.
+    /// The protection price for market buys, given the current reference price.
     pub highest: Price,
-    /// That of sells.
+    /// The protection price for market sells, given the current reference price.
     pub lowest: Price,
 }
 
 impl MarketOrders {
-    /// The key of a side's level. Key 0 stays free for other use.
+    /// The key of the level that holds this side's market orders. Key 0 is left free for other uses.
     #[must_use]
     pub const fn key(side: Side) -> i64 {
         side as i64
     }
 }
 
-/// What an auction trades at one price.
+/// The demand and supply at one candidate auction price.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Uncrossing {
     /// The price.
     pub price: Price,
-    /// The quantity that is bid at this price or above, with market orders and hidden quantity.
+    /// The quantity bid at or above this price, including market orders and hidden quantity.
     pub bid: Qty,
     /// The quantity that is offered at this price or below.
     pub offered: Qty,
@@ -71,14 +73,15 @@ impl Uncrossing {
 }
 
 impl<T> OrderStore<T> {
-    /// The price at which the auction would trade now: the largest volume, then the least surplus, then market pressure, then the
-    /// reference price. `None` if nothing can be executed.
+    /// Returns the price at which the auction would uncross now, or `None` if nothing would trade. The price
+    /// maximises volume; ties are broken by lowest surplus, then market pressure, then proximity to the
+    /// reference price.
     #[must_use]
     pub fn uncrossing(&self, auction: &Auction) -> Option<Uncrossing> {
         self.uncrossing_without(auction, Qty(0))
     }
 
-    /// The same if this quantity of the market buys does not take part.
+    /// Like [`OrderStore::uncrossing`], but excludes the quantity `market_buys` from the market buy orders.
     #[must_use]
     pub fn uncrossing_without(&self, auction: &Auction, market_buys: Qty) -> Option<Uncrossing> {
         let mut candidates = self.candidates(auction, market_buys);
@@ -87,7 +90,8 @@ impl<T> OrderStore<T> {
         let least = candidates.iter().map(Uncrossing::surplus).min()?;
         candidates.retain(|candidate| candidate.surplus() == least);
 
-        // With surpluses on both sides, any price beyond the two at which they meet would pass a limit that stays unfilled.
+        // If the surplus switches from buy to sell among the candidates, keep only the two prices around the
+        // switch (since rules version 6). Any other price would trade through an unfilled limit order.
         let turn = candidates.iter().position(|candidate| candidate.surplus_side() == Some(Side::Sell));
         let candidates = match turn {
             Some(turn @ 1..) if auction.market_orders.is_some() => &candidates[turn - 1..=turn],
@@ -112,7 +116,8 @@ impl<T> OrderStore<T> {
         self.level_at(ladder, MarketOrders::key(side)).map_or(Qty(0), Level::total)
     }
 
-    /// The prices at which something may trade, lowest first.
+    /// Returns the demand and supply at each candidate price, in ascending order. `left_out` is the market
+    /// buy quantity to exclude.
     fn candidates(&self, auction: &Auction, left_out: Qty) -> Vec<Uncrossing> {
         let tick = auction.tick.0;
         let (best_bid, best_offer) = (self.best_key(auction.bids), self.best_key(auction.offers));
@@ -120,8 +125,9 @@ impl<T> OrderStore<T> {
             let all = self.market_quantity(orders.ladder, side).0;
             all.saturating_sub(if side == Side::Buy { left_out.0 } else { 0 })
         };
-        // The quantity of a side's market orders, and the furthest key at which its orders trade. A market order goes at least as far as
-        // any limit order of its side: it is filled before these, so the book could stay crossed otherwise.
+        // For one side, returns its market order quantity and the most aggressive key at which it can trade.
+        // Market orders reach at least as far as the side's best limit: they are filled first, so the book
+        // could otherwise remain crossed.
         let reach = |side, best: Option<i64>| match auction.market_orders {
             Some(orders) if quantity(orders, side) > 0 => {
                 let key = match side {

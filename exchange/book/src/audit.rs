@@ -16,9 +16,9 @@ pub enum Disorder {
     Slab {
         /// Orders in the store.
         living: u32,
-        /// HotOrder records.
+        /// The number of slots in the `HotOrder` vector.
         places: usize,
-        /// The caller's records.
+        /// The number of slots in the vector of caller records.
         kept: usize,
         /// The capacity.
         bound: u32,
@@ -28,7 +28,7 @@ pub enum Disorder {
     Vacant {
         /// Slots marked vacant.
         marked: usize,
-        /// Slots on the free list, up to where it breaks.
+        /// The number of slots on the free list, counted up to the first invalid link.
         listed: usize,
         /// Orders in the store.
         living: u32,
@@ -46,7 +46,7 @@ pub enum Disorder {
         /// The level's key.
         key: i64,
     },
-    /// The totals, the count or the ends of a level disagree with its orders.
+    /// A level's quantities, order count or tail pointer disagree with its orders.
     #[error("the totals of the level of key {key} on ladder {ladder:?} are wrong")]
     Totals {
         /// The ladder.
@@ -62,10 +62,10 @@ pub enum Disorder {
         /// The level's key.
         key: i64,
     },
-    /// A ladder's record disagrees with its levels: the best one, its key, or their number.
+    /// A ladder's cached best level, best key or depth disagrees with its levels.
     #[error("the record of ladder {0:?} disagrees with its levels")]
     Ladder(LadderId),
-    /// The mask of a page disagrees with its entries, or its links with its neighbours.
+    /// A page's bit mask disagrees with its entries, or its parent and child links are inconsistent.
     #[error("page {page} of ladder {ladder:?} is inconsistent")]
     Page {
         /// The ladder.
@@ -86,7 +86,7 @@ pub enum Disorder {
     Leak {
         /// `levels` or `pages`.
         what: &'static str,
-        /// All records.
+        /// The total number of allocated records.
         all: usize,
         /// Records in use.
         used: usize,
@@ -96,7 +96,8 @@ pub enum Disorder {
 }
 
 impl<T> OrderStore<T> {
-    /// Checks the whole state. Meant for tests and for pauses in trading: it visits everything and allocates.
+    /// Checks every invariant of the store. It visits all records and allocates, so use it only in tests or
+    /// while trading is paused.
     pub fn audit(&self) -> Result<(), Disorder> {
         let mut found = 0;
         let mut pages_used = 0;
@@ -150,7 +151,8 @@ impl<T> OrderStore<T> {
         Ok(())
     }
 
-    /// Checks a page and all below it. Collects the levels found, and returns the number of pages.
+    /// Checks the subtree rooted at page `at`. Appends its levels to `levels` and returns its number of
+    /// pages.
     fn audit_page(
         &self,
         id: LadderId,
@@ -220,7 +222,8 @@ impl<T> OrderStore<T> {
         Ok(orders as usize)
     }
 
-    /// Checks the slab of the orders, of which `found` are on ladders.
+    /// Checks the order slab and its free list. `found` is the number of orders reached by walking the
+    /// ladders.
     fn audit_slab(&self, found: usize) -> Result<(), Disorder> {
         let (living, places, kept, bound) = (self.living, self.hot.len(), self.orders.len(), self.bound);
         if places != kept || places > bound as usize || living as usize > places {
@@ -247,7 +250,8 @@ impl<T> OrderStore<T> {
     }
 }
 
-/// The length of a free list, up to its end or to a record that does not belong on it.
+/// Counts a free list's entries, stopping at the first record that is not free. Returns an impossibly large
+/// count if the list has a cycle.
 fn listed(first: u32, all: usize, next: impl Fn(usize) -> Option<u32>) -> usize {
     let mut at = first;
     for count in 0..=all {

@@ -1,23 +1,25 @@
-//! A level holds all orders of one key on one ladder. All ladders share one slab of levels.
+//! Price levels. A level is a FIFO queue of the orders at one price on one ladder. All ladders allocate their
+//! levels from one shared slab.
 
 use crate::{LadderId, NONE, RESERVED, Slot};
 use memory::ReservedVec;
 use wire::Qty;
 
-/// All orders of one key on one ladder. A level exists only while it has an order.
+/// The queue of orders at one price on one ladder, with their total quantities. A level exists only while it
+/// has orders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Level {
     pub(crate) key: i64,
-    /// The displayed quantity of all its orders.
+    /// The total displayed quantity at this level.
     pub(crate) shown: u64,
-    /// The open quantity of all its orders that is not displayed.
+    /// The total hidden quantity at this level.
     pub(crate) hidden: u64,
     /// The number of orders; 0 marks a free record.
     pub(crate) orders: u32,
     pub(crate) first: Slot,
     pub(crate) last: Slot,
     pub(crate) ladder: LadderId,
-    /// The leaf page that points here. In a free record, the next free one.
+    /// The leaf page that points to this level. In a free record, the next entry of the free list.
     pub(crate) page: u32,
 }
 
@@ -42,42 +44,42 @@ impl Level {
         self.key
     }
 
-    /// The displayed quantity of all its orders.
+    /// The total displayed quantity at this level.
     #[must_use]
     #[inline]
     pub fn shown(&self) -> Qty {
         Qty(self.shown)
     }
 
-    /// The open quantity of all its orders that is not displayed.
+    /// The total hidden quantity at this level.
     #[must_use]
     #[inline]
     pub fn hidden(&self) -> Qty {
         Qty(self.hidden)
     }
 
-    /// The open quantity of all its orders, displayed or not.
+    /// The total open quantity at this level, both displayed and hidden.
     #[must_use]
     #[inline]
     pub fn total(&self) -> Qty {
         Qty(self.shown + self.hidden)
     }
 
-    /// The number of orders; above zero.
+    /// The number of orders at this level, which is always at least one.
     #[must_use]
     #[inline]
     pub fn orders(&self) -> u32 {
         self.orders
     }
 
-    /// The order that has waited longest.
+    /// The order at the front of the queue, which has time priority.
     #[must_use]
     #[inline]
     pub fn first(&self) -> Slot {
         self.first
     }
 
-    /// The order that arrived last.
+    /// The order at the back of the queue.
     #[must_use]
     #[inline]
     pub fn last(&self) -> Slot {
@@ -89,7 +91,7 @@ impl Level {
 #[derive(Clone, Debug)]
 pub(crate) struct Levels {
     pub(crate) slab: ReservedVec<Level>,
-    /// The record that was freed last.
+    /// The head of the free list: the most recently freed record.
     pub(crate) free: u32,
 }
 
@@ -98,7 +100,8 @@ impl Levels {
         Self { slab: ReservedVec::new(room as usize, RESERVED), free: NONE }
     }
 
-    /// Returns a free record, the one freed last if there is one. Its content is stale.
+    /// Allocates a record, reusing the most recently freed one if possible. The caller must initialise all
+    /// its fields.
     #[inline]
     pub(crate) fn allocate(&mut self) -> u32 {
         let at = self.free;

@@ -1,32 +1,35 @@
-//! The price ladders of an exchange: resting orders of many instruments in price-time order.
+//! The order book data structure: resting orders for many instruments, in price-time priority.
 //!
-//! An [`OrderStore`] holds the orders of all instruments in one slab and any number of *ladders*. A ladder is
-//! one side of one book, or the stop orders of one side. It keeps *levels*, one for each key (a price in
-//! ticks), best first. A level keeps its orders in the order of their arrival. The store does no matching:
-//! the caller walks from [`OrderStore::best`] and reports what was filled.
+//! An [`OrderStore`] holds the orders of all instruments in one slab, and any number of *ladders*. A ladder
+//! is one side of one book, or that side's stop orders. It has one *level* per key (a price in ticks), sorted
+//! best first, and each level is a FIFO queue of orders. The store does no matching: the caller walks the
+//! book from [`OrderStore::best`] and applies the fills.
 //!
 //! # Invariants
 //!
 //! - The crate does no I/O, reads no clock and knows nothing of sessions, accounts or matching.
-//! - The state is a function of the calls alone: the slot of an order, level or page that was freed last is reused first.
-//! - The best level and the neighbours of an order are found in constant time.
-//! - Nothing is allocated beyond the [`Room`] made in advance, except for new ladders and for more levels or pages at
-//!   once than ever before. The number of orders is bounded; the bound can be raised. No record moves in memory.
+//! - The store is deterministic: the same calls produce the same state. Freed orders, levels and pages are
+//!   reused in LIFO order.
+//! - The best level and an order's neighbours are found in constant time.
+//! - Memory is preallocated according to [`Room`]. The store allocates more only for new ladders, or when
+//!   levels or pages exceed both that capacity and their previous peak. The number of orders has a hard
+//!   limit, which can be raised. Records never move in memory.
 //! - [`OrderStore::audit`] checks the whole state.
 //!
 //! # Layout
 //!
-//! - An order is a *hot record* of 32 bytes (open and displayed quantity, level, neighbours, the caller's
-//!   tag) and, under the same index of a second vector, the caller's own record `T`. Sweeps and cancels touch
-//!   hot records only.
-//! - A level is a record of 48 bytes in a slab that all ladders share.
-//! - A ladder is a record of 32 bytes (with its best level and that level's key) and a tree of *pages* from a
-//!   shared pool. A page covers 64 neighbouring keys or, higher up, 64 pages. A bit mask marks the entries in
-//!   use, so the next best level is one bit scan away. The tree is only as high as the span of its keys
-//!   demands: one page while all levels lie within 64 ticks, three pages for a span of 262,144. It shrinks only
-//!   when the ladder is empty, because a tree that rose and fell with every distant order would be slower.
-//!   Two adjacent levels may need one page more than their distance suggests, since page borders are fixed.
-//!   Keys around zero are kept off those borders.
+//! - An order consists of a 32-byte *hot record* (open and displayed quantity, level, neighbours, the
+//!   caller's tag) and the caller's own record `T`, at the same index in a parallel vector. Sweeps and
+//!   cancels touch only hot records.
+//! - A level is a 48-byte record in a slab that all ladders share.
+//! - A ladder is a 32-byte record, which caches its best level and key, plus a 64-way radix tree of *pages*
+//!   from a shared pool. A leaf page covers 64 adjacent keys, and an inner page covers 64 child pages. A bit
+//!   mask marks the occupied entries, so a bit scan finds the next best level.
+//! - The tree is only as tall as its key range requires: one page for a range of 64 ticks, three for 262,144.
+//!   Page boundaries are fixed, so nearby levels that straddle one need a taller tree than their distance
+//!   suggests. Keys are biased so that no boundary lies near zero.
+//! - The tree's height shrinks only when the ladder becomes empty, because growing and shrinking it for every
+//!   distant order would be slower.
 //!
 //! | memory | bytes |
 //! |---|---|
@@ -40,9 +43,9 @@
 //! | call | cost |
 //! |---|---|
 //! | `best`, `best_key`, `insert`, `free`, `reduce`, `show`, `replenish` | constant |
-//! | `leave`, `fill` | constant; when a level becomes empty, also its empty pages and one walk down to the next best level |
-//! | `join`, `level_at` | one walk down the tree: 1 to 3 pages in practice, 8 at most |
-//! | `levels`, `queue` | one step for each element, with a bit scan for each level |
+//! | `leave`, `fill` | constant; emptying a level also frees empty pages and may descend to the next best |
+//! | `join`, `level_at` | one descent of the tree: 1 to 3 pages in practice, 8 at most |
+//! | `levels`, `queue` | one step per element, plus a bit scan per level |
 
 #![forbid(unsafe_code)]
 
@@ -66,7 +69,7 @@ pub const KEY_LIMIT: i64 = 1 << 42;
 /// Marks the absence of an order, level or page.
 const NONE: u32 = u32::MAX;
 
-/// Address space is reserved for so many records of each kind, so that they stay where they are when there are more.
+/// Each slab reserves address space for this many records, so that it can grow without moving them.
 const RESERVED: usize = 1 << 23;
 
 /// The index of an order in the slab.
@@ -77,7 +80,7 @@ impl Slot {
     /// No order.
     pub const NONE: Self = Self(NONE);
 
-    /// The slot as a dense index below the capacity for orders.
+    /// The slot as a dense index, which is less than the store's order capacity.
     #[must_use]
     #[inline]
     pub fn index(self) -> usize {
@@ -92,7 +95,7 @@ impl Slot {
     }
 }
 
-/// A ladder of a store, numbered from 0 in the order of creation.
+/// Identifies a ladder within a store. Ids are assigned from 0 in order of creation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LadderId(pub u32);
 
@@ -108,10 +111,10 @@ pub enum Direction {
 /// The capacity allocated in advance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
-    /// The most orders at a time.
+    /// The maximum number of orders in the store at one time.
     pub orders: u32,
-    /// Levels of all ladders together; grows if exceeded.
+    /// The initial capacity for price levels across all ladders. It grows on demand.
     pub levels: u32,
-    /// Pages of 64 keys of all ladders together; grows if exceeded.
+    /// The initial capacity for radix-tree pages, of 64 entries each, across all ladders. It grows on demand.
     pub pages: u32,
 }

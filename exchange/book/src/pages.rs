@@ -1,19 +1,20 @@
-//! The tree of pages under a ladder. It finds a level by its rank, and the next best level by a bit scan.
+//! The 64-way radix tree that indexes a ladder's price levels. A lookup visits one node (*page*) per digit,
+//! and a bit scan finds the next best level.
 //!
-//! A *rank* is a key mapped so that lower is better, and shifted to be positive. It is read in digits of six
-//! bits. A leaf page (height 0) is indexed by the lowest digit and points to levels; a page of height `n` is
-//! indexed by digit `n` and points to pages of height `n - 1`. All ranks of a ladder agree in the digits
-//! above its root.
+//! The tree is keyed by *rank*: the ladder's key, transformed so that lower is always better and biased to be
+//! positive. Bids and offers thus share the same code. A rank is split into six-bit digits. A leaf page
+//! (height 0) is indexed by the lowest digit and points to levels; a page of height `n` is indexed by digit
+//! `n` and points to pages of height `n - 1`. All ranks in a ladder share the digits above its root.
 
 use crate::{KEY_LIMIT, NONE, RESERVED};
 use memory::{ReservedVec, prefetch};
 
-/// Bits of a digit.
+/// The number of rank bits that index one page.
 const DIGIT_BITS: u32 = 6;
-/// Digits of a rank, and so the greatest number of pages from root to leaf.
+/// The number of digits in a rank, which is also the maximum number of pages from root to leaf.
 pub(crate) const DIGITS: u32 = 8;
-/// Added to a key. It is 32 in each digit, so that keys around zero lie in the middle of a page at every
-/// height.
+/// The offset that makes ranks positive. Each of its digits is 32, so that keys near zero fall in the middle
+/// of a page at every height.
 const BIAS: i64 = 0x8208_2082_0820;
 
 const _: () = assert!(BIAS > KEY_LIMIT && (BIAS + KEY_LIMIT) >> (DIGIT_BITS * DIGITS) == 0);
@@ -32,7 +33,8 @@ pub(crate) struct Ladder {
     /// The height of the root page. It grows with the span of the keys and shrinks only when the ladder is
     /// empty.
     pub(crate) height: u32,
-    /// 0 if low keys are better, -1 (all bits set) if high keys are.
+    /// The mask that is XORed with keys to set the sort direction: 0 if lower keys are better, -1 (all bits
+    /// set) if higher keys are.
     pub(crate) turn: i64,
 }
 
@@ -53,21 +55,21 @@ impl Ladder {
         (rank.cast_signed() - BIAS) ^ self.turn
     }
 
-    /// Whether the tree covers this rank. The ladder must not be empty.
+    /// Whether `rank` lies within the range of the current root page. The ladder must not be empty.
     #[inline]
     fn covers(&self, rank: u64) -> bool {
         (rank ^ self.best_rank).wrapping_shr(DIGIT_BITS.wrapping_mul(self.height)) >> DIGIT_BITS == 0
     }
 }
 
-/// 64 neighbouring entries of one height.
+/// A radix-tree node with 64 entries.
 #[derive(Clone, Debug)]
 pub(crate) struct Page {
-    /// The entries in use. A page in use has at least one.
+    /// One bit per occupied entry. Never zero while the page is in a tree.
     pub(crate) mask: u64,
-    /// The parent page, or `NONE` at the root. In a free page, the next free one.
+    /// The parent page, or `NONE` at the root. In a free page, the next entry of the free list.
     pub(crate) above: u32,
-    /// Levels in a leaf page, else pages; `NONE` where there is none.
+    /// The children: level indices in a leaf, page indices otherwise. Empty entries are `NONE`.
     pub(crate) below: [u32; 64],
 }
 
@@ -98,18 +100,18 @@ pub(crate) fn digit(rank: u64, height: u32) -> usize {
 #[derive(Clone, Debug)]
 pub(crate) struct Pages {
     pub(crate) pool: ReservedVec<Page>,
-    /// The page that was freed last.
+    /// The head of the free list: the most recently freed page.
     pub(crate) free: u32,
 }
 
 /// The result of looking up a rank.
 #[derive(Clone, Copy)]
 pub(crate) enum Lookup {
-    /// The level of this rank.
+    /// The index of the level that has this rank.
     Level(u32),
-    /// No entry below this page of this height.
+    /// No level has this rank. The search ended at an empty entry in `page`, at `height`.
     Vacant { page: u32, height: u32 },
-    /// The rank lies outside of what the tree covers.
+    /// The ladder is empty, or the rank lies outside the root page's range.
     Outside,
 }
 
@@ -148,7 +150,7 @@ impl Pages {
         &mut self.pool[at as usize]
     }
 
-    /// Prefetches what [`Pages::find`] reads first.
+    /// Prefetches the root page's entry for `rank`, which [`Pages::find`] reads first.
     #[inline]
     pub(crate) fn prefetch(&self, ladder: &Ladder, rank: u64) {
         if let Some(top) = self.pool.get(ladder.top as usize) {
@@ -216,8 +218,8 @@ impl Pages {
         (ladder.top, ladder.height)
     }
 
-    /// Removes a level and the pages that it leaves empty, and finds the new best level if it was the best.
-    /// `page` is the leaf page that points to it.
+    /// Removes the level at `rank` from its leaf `page` and frees any pages that become empty. Updates the
+    /// ladder's best level if necessary.
     #[inline]
     pub(crate) fn remove(&mut self, ladder: &mut Ladder, rank: u64, mut page: u32) {
         let mut height = 0;
@@ -240,7 +242,8 @@ impl Pages {
         }
         ladder.depth -= 1;
         if rank == ladder.best_rank {
-            // Every entry passed on the way up was worse, and so is the rest of this page.
+            // The best level was removed, so the new best lies under its nearest non-empty ancestor, `page`.
+            // Descend through the lowest entries, rebuilding the rank digit by digit.
             let mut next = rank;
             let mut at = page;
             let mut on = height;
@@ -259,7 +262,7 @@ impl Pages {
         }
     }
 
-    /// The level after the one of this rank. `page` is the leaf page that points to that one.
+    /// Returns the next worse level after `rank`, or `NONE`. `page` must be the leaf that contains `rank`.
     #[inline]
     pub(crate) fn after(&self, rank: u64, mut page: u32) -> u32 {
         let mut height = 0;

@@ -1,4 +1,9 @@
-//! The store of the orders of all ladders, with every operation on them.
+//! The order store and its operations.
+//!
+//! An order is first inserted into a slab slot, and then separately joins a ladder. It keeps that slot until
+//! it is freed, even if it leaves the ladder or changes price. Each level links its orders in a doubly linked
+//! FIFO list, so a cancel needs no search. Every operation keeps the level's displayed and hidden totals up
+//! to date.
 
 use crate::level::{Level, Levels};
 use crate::pages::{Ladder, Lookup, Pages};
@@ -6,12 +11,12 @@ use crate::{Direction, KEY_LIMIT, LadderId, NONE, RESERVED, Room, Slot};
 use memory::{ReservedVec, prefetch};
 use wire::Qty;
 
-/// The `level` of an order that is on no ladder.
+/// The sentinel in `HotOrder::level` for an order that is not on a ladder.
 pub(crate) const OFF: u32 = NONE;
-/// The `level` of a vacant slot.
+/// The sentinel in `HotOrder::level` for a vacant slot.
 pub(crate) const VACANT: u32 = NONE - 1;
 
-/// How many slots ahead the memory of those that were never used is loaded.
+/// How many slots ahead to prefetch when the slab grows into unused memory.
 const PREFETCHED_SLOTS: usize = 4;
 
 /// The part of an order that sweeps and cancels touch.
@@ -24,9 +29,9 @@ pub(crate) struct HotOrder {
     pub(crate) shown: u64,
     /// The order's level, or `OFF`, or `VACANT`.
     pub(crate) level: u32,
-    /// The next order of its level. In a vacant slot, the next vacant one.
+    /// The next order in the level's queue. In a vacant slot, the next entry of the free list.
     pub(crate) next: Slot,
-    /// The previous order of its level.
+    /// The previous order in the level's queue.
     pub(crate) prev: Slot,
     pub(crate) tag: u32,
 }
@@ -42,9 +47,9 @@ impl HotOrder {
 #[derive(Clone, Debug)]
 pub struct OrderStore<T> {
     pub(crate) hot: ReservedVec<HotOrder>,
-    /// As long as `hot`. A vacant slot keeps its last record.
+    /// The caller's records, parallel to `hot`. A vacant slot keeps its stale record.
     pub(crate) orders: ReservedVec<T>,
-    /// The slot that was vacated last.
+    /// The head of the free list: the most recently vacated slot.
     pub(crate) vacant: Slot,
     pub(crate) living: u32,
     pub(crate) bound: u32,
@@ -70,7 +75,7 @@ impl<T> OrderStore<T> {
         }
     }
 
-    /// Raises the capacity for orders. None of them moves.
+    /// Raises the order capacity without moving existing orders.
     pub fn raise_capacity(&mut self, orders: u32) {
         assert!(orders < VACANT, "slots are numbered in 32 bits, and two numbers are reserved");
         self.bound = self.bound.max(orders);
@@ -78,7 +83,8 @@ impl<T> OrderStore<T> {
         self.orders.reserve(orders as usize);
     }
 
-    /// Writes to all memory for orders, so that no page fault happens later. `filler` can be any order.
+    /// Touches the memory for all the caller's order records, to avoid page faults during trading. `filler`
+    /// can be any value.
     pub fn prefault(&mut self, filler: &T)
     where
         T: Clone,
@@ -127,7 +133,8 @@ impl<T> OrderStore<T> {
         self.living == 0
     }
 
-    /// Inserts an order that is on no ladder yet, with `0 < shown <= leaves`. Panics if the store is full.
+    /// Stores an order without placing it on a ladder. Panics if the store is full or `0 < shown <= leaves`
+    /// does not hold.
     #[inline(always)]
     pub fn insert(&mut self, order: T, leaves: Qty, shown: Qty, tag: u32) -> Slot {
         self.insert_with(|| order, leaves, shown, tag)
@@ -137,11 +144,11 @@ impl<T> OrderStore<T> {
     #[must_use]
     #[inline]
     pub fn next_slot(&self) -> Slot {
-        // The room for orders is a u32.
+        // The cast is lossless, because the order capacity is a `u32`.
         if self.vacant == Slot::NONE { Slot(self.orders.len() as u32) } else { self.vacant }
     }
 
-    /// Like [`OrderStore::insert`], for a record that is made in its place.
+    /// Like [`OrderStore::insert`], but takes a closure so that the record can be constructed in place.
     #[inline(always)]
     pub fn insert_with(&mut self, order: impl FnOnce() -> T, leaves: Qty, shown: Qty, tag: u32) -> Slot {
         assert!(!self.is_full(), "no room for another order");
@@ -150,7 +157,7 @@ impl<T> OrderStore<T> {
         if self.vacant == Slot::NONE {
             self.hot.push(HotOrder::VACANT);
             self.orders.push_with(order);
-            // The processor's own prefetcher stops at each page.
+            // Prefetch explicitly, because the hardware prefetcher stops at page boundaries.
             prefetch(&self.orders, slot.index().wrapping_add(PREFETCHED_SLOTS));
         } else {
             let record = &mut self.orders[slot.index()];
@@ -159,8 +166,8 @@ impl<T> OrderStore<T> {
         self.living += 1;
         let hot = &mut self.hot[slot.index()];
         self.vacant = hot.next;
-        // Field by field: a record built elsewhere and copied would be read back wider than it was just
-        // written, which defeats store forwarding.
+        // Assign the fields one by one. Building a temporary and copying it would follow narrow stores with a
+        // wide load, which defeats store forwarding.
         hot.leaves = leaves.0;
         hot.shown = shown.0;
         hot.level = OFF;
@@ -168,7 +175,7 @@ impl<T> OrderStore<T> {
         slot
     }
 
-    /// Frees the slot of an order that is on no ladder, and returns a copy of it.
+    /// Frees an order's slot and returns a copy of its record. The order must not be on a ladder.
     #[inline]
     pub fn free(&mut self, slot: Slot) -> T
     where
@@ -178,8 +185,8 @@ impl<T> OrderStore<T> {
         self.orders[slot.index()].clone()
     }
 
-    /// Frees the slot of an order that is on no ladder. The next order reuses it; until then it keeps its old
-    /// content.
+    /// Frees an order's slot. The order must not be on a ladder. Its record stays readable until an insert
+    /// reuses the slot.
     #[inline(always)]
     pub fn vacate(&mut self, slot: Slot) {
         let hot = &mut self.hot[slot.index()];
@@ -225,7 +232,7 @@ impl<T> OrderStore<T> {
         Qty(self.hot[slot.index()].shown)
     }
 
-    /// The caller's tag.
+    /// The tag that the caller supplied when inserting the order.
     #[must_use]
     #[inline]
     pub fn tag(&self, slot: Slot) -> u32 {
@@ -246,7 +253,7 @@ impl<T> OrderStore<T> {
         self.levels.get(self.hot[slot.index()].level).key
     }
 
-    /// Appends an order to the level of this key.
+    /// Queues an order at the back of the ladder's level for `key`, creating the level if necessary.
     #[inline(always)]
     pub fn join(&mut self, slot: Slot, ladder: LadderId, key: i64) {
         assert!((-KEY_LIMIT..KEY_LIMIT).contains(&key), "a key within the limits");
@@ -294,7 +301,7 @@ impl<T> OrderStore<T> {
         self.unlink(before);
     }
 
-    /// Takes an order out of its level.
+    /// Unlinks an order from its level's queue, and removes the level if it becomes empty.
     #[inline(always)]
     fn unlink(&mut self, HotOrder { leaves, shown, level: at, next, prev, .. }: HotOrder) {
         let level = self.levels.get_mut(at);
@@ -320,7 +327,8 @@ impl<T> OrderStore<T> {
         }
     }
 
-    /// [`OrderStore::leave`], then [`OrderStore::vacate`].
+    /// Removes an order from its ladder and frees its slot. Equivalent to [`OrderStore::leave`] followed by
+    /// [`OrderStore::vacate`].
     #[inline(always)]
     pub fn remove(&mut self, slot: Slot) {
         let order = &mut self.hot[slot.index()];
@@ -330,9 +338,9 @@ impl<T> OrderStore<T> {
         self.unlink(before);
     }
 
-    /// Reduces the open quantity by `qty`, the displayed part first, and returns what remains. An order that
-    /// is completely filled leaves its ladder but not the store. The displayed quantity may reach 0 earlier:
-    /// such an iceberg must be replenished.
+    /// Fills `qty` of an order, consuming displayed quantity first, and returns the remaining open quantity.
+    /// A fully filled order leaves its ladder but keeps its slot. If only an iceberg's displayed quantity is
+    /// exhausted, the caller must replenish it.
     #[inline]
     pub fn fill(&mut self, slot: Slot, qty: Qty) -> Qty {
         let order = &mut self.hot[slot.index()];
@@ -350,7 +358,8 @@ impl<T> OrderStore<T> {
         Qty(leaves)
     }
 
-    /// Reduces the open quantity by less than all of it, the hidden part first. The order keeps its priority.
+    /// Reduces an order's open quantity, hidden quantity first, without losing time priority. `by` must be
+    /// less than the open quantity.
     #[inline]
     pub fn reduce(&mut self, slot: Slot, by: Qty) {
         let HotOrder { leaves, shown, .. } = self.hot[slot.index()];
@@ -359,7 +368,7 @@ impl<T> OrderStore<T> {
         self.set(slot, leaves, shown.min(leaves));
     }
 
-    /// Sets the open quantity of an order that is on no ladder, and shows all of it.
+    /// Sets both the open and the displayed quantity to `leaves`. The order must not be on a ladder.
     #[inline]
     pub fn resize(&mut self, slot: Slot, leaves: Qty) {
         let order = &mut self.hot[slot.index()];
@@ -367,7 +376,8 @@ impl<T> OrderStore<T> {
         (order.leaves, order.shown) = (leaves.0, leaves.0);
     }
 
-    /// Sets the displayed quantity, at most the open one. The order keeps its priority.
+    /// Sets the displayed quantity, which must not exceed the open quantity. The order keeps its time
+    /// priority.
     #[inline]
     pub fn show(&mut self, slot: Slot, shown: Qty) {
         let leaves = self.hot[slot.index()].leaves;
@@ -447,7 +457,7 @@ impl<T> OrderStore<T> {
         })
     }
 
-    /// The level of this key.
+    /// Returns the ladder's level at `key`, if it has one.
     #[must_use]
     pub fn level_at(&self, ladder: LadderId, key: i64) -> Option<&Level> {
         if !(-KEY_LIMIT..KEY_LIMIT).contains(&key) {
@@ -476,15 +486,16 @@ impl<T> OrderStore<T> {
         })
     }
 
-    /// The next order of the same level, or [`Slot::NONE`]. Meaningless for an order on no ladder.
+    /// The next order in the same level's queue, or [`Slot::NONE`]. Meaningless for an order that is not on a
+    /// ladder.
     #[must_use]
     #[inline]
     pub fn next(&self, slot: Slot) -> Slot {
         self.hot[slot.index()].next
     }
 
-    // Prefetching: a caller that knows its next calls can have the memory loaded that they will need. The calls change nothing,
-    // accept every slot, ladder and key, and do not wait.
+    // Prefetch hints, for a caller that knows which operations come next. They change nothing and do not wait
+    // for the load. They accept any slot, ladder or key, except that `prefetch_next` needs a valid slot.
 
     /// Prefetches an order and the caller's record of it.
     #[inline]
@@ -493,7 +504,7 @@ impl<T> OrderStore<T> {
         prefetch(&self.orders, slot.index());
     }
 
-    /// Prefetches the slot that the next inserted order takes, unless that was never used.
+    /// Prefetches the slot that the next insert will reuse. Does nothing if the free list is empty.
     #[inline]
     pub fn prefetch_vacant(&self) {
         if self.vacant != Slot::NONE {
@@ -510,7 +521,7 @@ impl<T> OrderStore<T> {
         }
     }
 
-    /// Prefetches what [`OrderStore::leave`] needs beside the order: its level and its neighbours there.
+    /// Prefetches an order's level and queue neighbours, which [`OrderStore::leave`] updates.
     #[inline]
     pub fn prefetch_neighbours(&self, slot: Slot) {
         let Some(order) = self.hot.get(slot.index()) else { return };
@@ -525,7 +536,8 @@ impl<T> OrderStore<T> {
         prefetch(&self.ladders, ladder.0 as usize);
     }
 
-    /// Prefetches the first page of the search for a level. The record of the ladder should be there.
+    /// Prefetches the root page entry needed to look up `key`. This reads the ladder's record, so call
+    /// `prefetch_ladder` earlier.
     #[inline]
     pub fn prefetch_page(&self, ladder: LadderId, key: i64) {
         if let Some(ladder) = self.ladders.get(ladder.0 as usize)
@@ -535,7 +547,7 @@ impl<T> OrderStore<T> {
         }
     }
 
-    /// Prefetches the level of this key. Its page should be there.
+    /// Prefetches the level at `key`. This walks the page tree, so call `prefetch_page` earlier.
     #[inline]
     pub fn prefetch_level(&self, ladder: LadderId, key: i64) {
         if let Some(ladder) = self.ladders.get(ladder.0 as usize)
@@ -546,7 +558,7 @@ impl<T> OrderStore<T> {
         }
     }
 
-    /// All orders, by slot.
+    /// Iterates over all orders in slot order.
     pub fn slots(&self) -> impl Iterator<Item = (Slot, &T)> {
         (0..)
             .map(Slot)

@@ -1,6 +1,9 @@
-//! Streams of numbered frames over MoldUDP64: published to a group, delivered in order and without gaps.
+//! Reliable multicast over MoldUDP64: a publisher sends numbered frames to a group, and each subscriber
+//! receives them in order and without gaps.
 //!
-//! A frame is opaque here: 1 to [`wire::MAX_MESSAGE_LEN`] bytes, numbered 1, 2, 3, ... within its stream.
+//! To this crate, a frame is 1 to [`wire::MAX_MESSAGE_LEN`] opaque bytes, numbered 1, 2, 3, ... within its
+//! stream. Recovery is NAK-based: a receiver that sees a gap requests a retransmission, which the code calls
+//! a *repair*. *Session* always means a MoldUDP64 session here, never a client's.
 //!
 //! ```text
 //! nodes use    Publication, Subscription, Socket: traits                                 transport
@@ -13,39 +16,47 @@
 //! no I/O       Publisher; Receiver = session filter + GapRepair; RepairResponder         protocol/
 //! ```
 //!
-//! The protocol cores have no I/O and no clock. Sockets and the simulator drive them alike:
+//! The protocol state machines do no I/O and read no clock, so real sockets and the simulator drive them in
+//! the same way. In each duty cycle (one pass of a node's event loop):
 //!
-//! 1. Sending: `publish` any number of frames. Once a cycle call `handle_request` for each request received,
-//!    `flush`, `handle_tick(now)`, then `poll_transmit` until `None`.
-//! 2. Receiving: once a cycle call `drain`, `handle_datagram(now, ..)` for each datagram, then
-//!    `poll_request(now)` until `None`. Wake up at `next_deadline`, or when a consumer that refused a frame
-//!    has room again.
+//! 1. To send, `publish` any number of frames. Then call `handle_request` for each request received, `flush`,
+//!    `handle_tick(now)`, and `poll_transmit` until it returns `None`.
+//! 2. To receive, call `drain`, `handle_datagram(now, ..)` for each datagram, and `poll_request(now)` until
+//!    it returns `None`. Wake up at `next_deadline`, or when a consumer that refused a frame has capacity
+//!    again.
 //!
 //! Invariants:
 //!
-//! - A frame is delivered once and in order, or not at all.
-//! - A process reads a group from the kernel once, checks a datagram once ([`Verdict`]), and its nodes borrow the same bytes and take them as one [`FrameBatch`].
-//! - The protocol cores are pure and `Clone`: time and datagrams are inputs.
-//! - After start-up, and outside of a burst, nothing is allocated for a frame of up to [`wire::MAX_FRAME_LEN`] bytes. Longer ones need memory of their own,
-//!   and travel in fragments if they do not fit a datagram.
-//! - A publisher can keep a burst beyond its ring, for as long as receivers request it. It never waits for one.
-//! - Repair is bounded for each request and in each cycle, so it cannot starve live traffic.
-//! - What carries a group, multicast, [`Unicast`] or Aeron (`docs/reference/network.md`), is chosen where a socket is opened. Nothing above the
-//!   sockets depends on it.
-//! - Sockets join their groups again after a network interface was deleted and created anew ([`interfaces`]).
+//! - Frames are delivered in order and at most once.
+//! - A process reads each group from the kernel once and validates each datagram once ([`Verdict`]). Its
+//!   nodes borrow the same bytes and consume them as a [`FrameBatch`].
+//! - The protocol state machines are pure and `Clone`: time and datagrams are inputs.
+//! - Except at start-up and in bursts, frames of up to [`wire::MAX_FRAME_LEN`] bytes cause no allocation.
+//!   Longer frames need separate memory, and are fragmented if they do not fit in a datagram.
+//! - A publisher never waits for a receiver. It can retain a burst that overflows its ring for as long as
+//!   receivers keep requesting it.
+//! - Retransmission is bounded per request and per cycle, so it cannot starve live traffic.
+//! - A group's transport, which is multicast, [`Unicast`] or Aeron (`docs/reference/network.md`), is chosen
+//!   when the socket is opened. No layer above the sockets depends on it.
+//! - Sockets rejoin their groups after a network interface is deleted and recreated ([`interfaces`]).
 //!
 //! # Decisions
 //!
-//! - Nodes that share a process exchange the same datagrams as others, through memory (`sockets/in_process.rs`). That lies below the
-//!   streams, so numbers, sessions, repair and their simulator cases hold there too, and no node knows where the others run.
-//! - A process reads each group through one socket and checks a datagram once; its nodes borrow the bytes (`group_members.rs`,
-//!   `protocol/verdict.rs`). Each node still has its own place in the stream, so a slow one loses datagrams and repairs them alone.
-//! - Bundles lie below the streams too, and are unpacked where a process reads a socket (`sockets/outbox.rs`). Only heartbeats and frames
-//!   wait for one: events would make clients wait, and answers to repair requests are rare.
-//! - Processes of one host can exchange them through shared memory (`sockets/shared_memory`). Each writes one ring, which the others
-//!   only read: no lock, no queue and no answer connects them, so one that dies or is frozen delays none. A group uses it only if all
-//!   its members do, so no datagram comes twice, and an earlier release needs no special case.
-//! - Aeron replaces the socket of a group, not the transport: numbers, heartbeats, repair and history are needed over it as well.
+//! - Nodes in the same process exchange ordinary datagrams through memory (`sockets/in_process.rs`). This
+//!   happens below the stream layer, so numbering, sessions, retransmission and their simulator tests all
+//!   still apply, and no node needs to know where the others run.
+//! - A process's nodes share one socket per group, and the validation of each datagram (`group_members.rs`,
+//!   `protocol/verdict.rs`). Each node still has its own stream position, so a slow node loses datagrams and
+//!   recovers them without affecting the others.
+//! - Bundling, which merges short datagrams, also happens below the stream layer, and is undone when a socket
+//!   is read (`sockets/outbox.rs`). Only heartbeats and log frames wait for a bundle: delaying events would
+//!   delay clients, and retransmissions are rare.
+//! - Processes on one host can exchange datagrams through shared memory (`sockets/shared_memory`). Each
+//!   writes one ring that the others only read. They share no locks, queues or acknowledgements, so a dead or
+//!   frozen process delays nobody. A group uses shared memory only if all its members do, so no datagram
+//!   arrives twice and earlier releases need no special case.
+//! - Aeron replaces only a group's socket, not the whole transport, because sequence numbers, heartbeats,
+//!   retransmission and history are still needed on top of it.
 
 pub mod multicast;
 mod protocol;

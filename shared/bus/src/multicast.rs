@@ -1,5 +1,8 @@
-//! Streams over datagram sockets: MoldUDP64 to a multicast group, with repair by unicast requests.
-//! Publication and subscription are generic over [`Socket`], so the simulator uses them too.
+//! Connects the MoldUDP64 state machines to datagram sockets.
+//!
+//! Live frames go to a multicast group. Subscribers request lost frames by unicast, rotating among several
+//! sources so that recovery does not depend on the publisher staying alive. Both ends are generic over
+//! [`Socket`], so the simulator runs the same code.
 
 use crate::batch::{Destination, MAX_BATCH_BYTES, MIN_MAX_DATAGRAM};
 use crate::bundle::Bundling;
@@ -21,13 +24,14 @@ use wire::ack::ACK_LEN;
 use wire::event::EventHeader;
 use wire::{Ack, Nanos, NodeId, Rules};
 
-/// The most batches that one call reads from a socket, so that other sockets have their turn.
+/// The maximum number of batches read from one socket per poll, so that a busy socket cannot starve the
+/// others.
 const MAX_BATCHES_PER_POLL: usize = 8;
 
-/// Time without the next frame after which an error is logged: it seems that no source has it.
+/// If the next frame is still missing after this long, log an error: probably no source has it.
 const MISSING_FRAME_ALARM_AFTER: Nanos = Nanos::SECOND;
 
-/// The transport of the binaries.
+/// The production transport, which uses real sockets.
 #[derive(Clone, Copy, Debug)]
 pub struct Multicast;
 
@@ -40,11 +44,11 @@ impl Transport for Multicast {
 /// Configuration of a publication.
 #[derive(Clone, Debug)]
 pub struct PublicationConfig {
-    /// What carries the group.
+    /// Whether the group's traffic goes over UDP or Aeron.
     pub transport: GroupTransport,
     /// The multicast group, or the single peer, to send to.
     pub destination: SocketAddrV4,
-    /// The address to send from and to receive repair requests at. Port 0 lets the system choose.
+    /// The address to send from and to receive retransmit requests at. Port 0 lets the system choose.
     pub bind: SocketAddrV4,
     /// Options of the socket.
     pub options: SocketOptions,
@@ -59,9 +63,9 @@ pub struct MulticastPublication<S = GroupSocket> {
     socket: S,
     publisher: Publisher,
     stats: PublicationStats,
-    /// How many of the frames that were never sent have been logged.
+    /// The publisher's overrun count (frames overwritten before being sent) when it was last logged.
     overrun_logged: u64,
-    /// When to send again after the socket had no room, if no descriptor reports that it has room again.
+    /// When to retry a blocked send, for sockets that have no descriptor to signal writability.
     retry_at: Option<Nanos>,
     bundling: Option<Bundling>,
     rules: Option<Rules>,
@@ -98,7 +102,7 @@ impl MulticastPublication {
         Ok(Self::with_socket(socket, config.destination, publisher))
     }
 
-    /// The address that receives repair requests.
+    /// The address that receives retransmit requests.
     #[must_use]
     pub const fn local_addr(&self) -> SocketAddrV4 {
         self.socket.local_addr()
@@ -111,7 +115,7 @@ impl MulticastPublication {
 }
 
 impl<S: Socket> MulticastPublication<S> {
-    /// A publication over an open socket, which also receives repair requests.
+    /// A publication over an open socket, which also receives retransmit requests.
     pub fn with_socket(socket: S, destination: SocketAddrV4, publisher: Publisher) -> Self {
         let destination = SocketAddr::V4(destination);
         let stats = PublicationStats::default();
@@ -127,7 +131,8 @@ impl<S: Socket> MulticastPublication<S> {
         }
     }
 
-    /// Sets how single datagrams to the group are bundled. A batch of several leaves at once.
+    /// Sets how lone datagrams to the group are bundled with other traffic. Multi-datagram batches are always
+    /// sent immediately.
     pub fn set_bundling(&mut self, bundling: Option<Bundling>) {
         self.bundling = bundling;
     }
@@ -143,7 +148,7 @@ impl<S: Socket> MulticastPublication<S> {
         &mut self.publisher
     }
 
-    /// Receives repair requests, and returns the number of datagrams.
+    /// Receives retransmit requests, and returns the number of datagrams.
     fn receive_requests(&mut self) -> io::Result<usize> {
         let (publisher, stats) = (&mut self.publisher, &mut self.stats);
         let mut work = 0;
@@ -161,8 +166,8 @@ impl<S: Socket> MulticastPublication<S> {
         Ok(work)
     }
 
-    /// Sends until the publisher has nothing more or the socket no room. Returns the number of batches sent,
-    /// and whether the socket had room for all.
+    /// Sends until the publisher is drained or the socket would block. Returns the number of batches sent,
+    /// and `false` if the socket blocked.
     fn transmit(&mut self) -> io::Result<(usize, bool)> {
         let mut work = 0;
         while let Some(transmit) = self.publisher.poll_transmit() {
@@ -184,12 +189,14 @@ impl<S: Socket> MulticastPublication<S> {
         Ok((work, true))
     }
 
-    /// A burst must not overwrite frames of the ring that were never sent.
+    /// Sends early once more than half the ring is unsent, so that a burst does not overwrite frames before
+    /// their first transmission.
     #[inline]
     fn transmit_burst(&mut self) {
         if self.publisher.unsent() * 2 > self.publisher.ring().slots() as u64 {
             self.publisher.flush();
-            // The next do_work sends what could not be sent now, and returns a permanent error.
+            // Only count the error here. The next `do_work` sends what is left and reports any permanent
+            // failure.
             if self.transmit().is_err() {
                 self.stats.send_errors += 1;
             }
@@ -283,15 +290,15 @@ impl<S: Socket> Publication for MulticastPublication<S> {
 #[derive(Debug)]
 pub struct MulticastSubscription<S = GroupSocket> {
     group: S,
-    /// Sends repair requests and receives the answers.
+    /// Sends retransmit requests and receives the responses.
     unicast: S,
     receiver: Receiver,
     repair_sources: Vec<SocketAddr>,
-    /// Address of the last packet to the group in this session.
+    /// The sender of this session's latest group packet. It is the first choice for retransmit requests.
     live_source: Option<SocketAddr>,
-    /// See [`Subscription::follow_only`].
+    /// If set, only this engine's events are accepted from the group. See [`Subscription::follow_only`].
     only_engine: Option<NodeId>,
-    /// See [`Subscription::take_ack`].
+    /// The latest logger acknowledgement that was piggybacked on the stream. See [`Subscription::take_ack`].
     ack: Option<Ack>,
     missing: MissingFrame,
     /// Time of the last poll.
@@ -299,7 +306,7 @@ pub struct MulticastSubscription<S = GroupSocket> {
     send_errors: u64,
 }
 
-/// The next frame to deliver, if it was requested, and since when it has been missing.
+/// Tracks how long delivery has been stalled on a frame whose retransmission was requested.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct MissingFrame {
     number: u64,
@@ -308,7 +315,8 @@ struct MissingFrame {
 }
 
 impl MissingFrame {
-    /// Records a request for the next frame. True once for each frame that has been missing for too long.
+    /// Records a retransmit request for the next expected frame. Returns `true`, once per frame, when it has
+    /// been missing long enough to log an error.
     fn note_request(&mut self, now: Nanos, number: u64) -> bool {
         if number != self.number {
             *self = Self { number, since: now, is_reported: false };
@@ -322,8 +330,8 @@ impl MissingFrame {
 impl MulticastSubscription {
     /// Joins the group, and subscribes to the session from frame `start_at` on.
     ///
-    /// Repair requests go to the address that last sent to the group, since that node is alive, and then to
-    /// the `repair_sources` in turn.
+    /// Retransmit requests go to the address that last sent to the group, since that node is alive, and then
+    /// to the `repair_sources` in turn.
     ///
     /// # Errors
     /// [`BusError`]: a setting is out of its range, or the address cannot be used.
@@ -362,8 +370,8 @@ impl MulticastSubscription {
 }
 
 impl<S: Socket> MulticastSubscription<S> {
-    /// A subscription over open sockets: `group` receives the group, `unicast` sends repair requests and
-    /// receives the answers.
+    /// A subscription over open sockets: `group` receives the group, `unicast` sends retransmit requests and
+    /// receives the responses.
     pub fn with_sockets(group: S, unicast: S, receiver: Receiver, repair_sources: Vec<SocketAddr>) -> Self {
         let missing = MissingFrame::default();
         Self {
@@ -391,7 +399,8 @@ impl<S: Socket> MulticastSubscription<S> {
         &self.receiver
     }
 
-    /// The source to ask at this attempt. All sources take turns.
+    /// Picks the target of a retransmit request by round robin on `attempt`, starting with the live
+    /// publisher.
     fn repair_source(&self, attempt: u32) -> Option<SocketAddr> {
         let others = self.repair_sources.iter().copied().filter(|other| Some(*other) != self.live_source);
         let count = others.clone().count() + usize::from(self.live_source.is_some());
@@ -424,7 +433,8 @@ impl<S: Socket> MulticastSubscription<S> {
     }
 }
 
-/// The engine that has published the events of a datagram. A later fragment names none: the checksum in the first one covers it.
+/// Returns the engine that published a datagram's events. Continuation fragments have no event header and
+/// yield `None`; the checksum in the first fragment still covers them.
 fn engine_of(datagram: &[u8]) -> Option<NodeId> {
     let speaker = mold::first_message(datagram)?.get(std::mem::offset_of!(EventHeader, speaker)..)?;
     Some(NodeId(u16::from_le_bytes(*speaker.first_chunk()?)))
@@ -456,7 +466,8 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
                     }
                     let kind = receiver.handle_shared(now, (bytes, verdict), take);
                     let is_of_session = !matches!(kind, DatagramKind::Foreign | DatagramKind::Malformed);
-                    // A heartbeat does not say which engine has sent it.
+                    // Remember the sender for retransmit requests, unless we follow a single engine:
+                    // heartbeats do not identify their engine, so this packet could be from another one.
                     if is_group && is_of_session && only_engine.is_none() {
                         *live_source = Some(from);
                     }

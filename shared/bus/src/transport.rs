@@ -1,5 +1,7 @@
-//! The traits between nodes and their network: streams (publication and subscription) and datagram sockets.
-//! The binaries use sockets, the simulator a transport of its own.
+//! The traits through which nodes use the network: ordered, gap-free streams and plain datagram sockets.
+//!
+//! Nodes are generic over [`Transport`], so the same code runs on real sockets and in the simulator. Nodes
+//! poll these interfaces from their event loop and supply the current time.
 
 use crate::batch::Transmit;
 use crate::bundle::Bundling;
@@ -16,13 +18,13 @@ use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
 use wire::{Ack, Nanos, NodeId, Rules};
 
-/// The types of one transport.
+/// Selects the stream and socket implementations that a node uses.
 pub trait Transport {
     /// The publishing end of a stream.
     type Publication: Publication + Debug;
     /// The receiving end of a stream.
     type Subscription: Subscription + Debug;
-    /// A datagram socket, without order or repair.
+    /// A datagram socket, without ordering or retransmission.
     type Socket: Socket + Debug;
 }
 
@@ -31,9 +33,9 @@ pub trait Transport {
 pub struct PublicationStats {
     /// Counters of the publisher.
     pub publisher: PublisherStats,
-    /// Repair requests for another session.
+    /// Retransmit requests for another session.
     pub foreign: u64,
-    /// Received datagrams that are no valid request.
+    /// Received datagrams that were not valid retransmit requests.
     pub malformed: u64,
     /// Sends that the kernel refused. To the receivers these are lost datagrams.
     pub send_errors: u64,
@@ -44,7 +46,7 @@ pub struct PublicationStats {
 pub struct SubscriptionStats {
     /// Counters of the receiver.
     pub receiver: ReceiverStats,
-    /// Repair requests that the kernel refused to send.
+    /// Retransmit requests that the kernel refused to send.
     pub send_errors: u64,
 }
 
@@ -56,48 +58,49 @@ pub trait Publication {
     /// `do_work` at the latest.
     fn publish(&mut self, frame: &[u8]) -> u64;
 
-    /// The same for a message that lacks its checksum. A muted publication may put that off until the message is requested.
+    /// Like [`Publication::publish`], but also computes the message's checksum. A muted publication may defer
+    /// that until the message is requested.
     fn publish_with_checksum(&mut self, message: &mut [u8]) -> u64 {
         wire::prelude::seal(message);
         self.publish(message)
     }
 
-    /// The number that the next frame will get.
+    /// The sequence number that the next frame will get.
     fn next_number(&self) -> u64;
 
-    /// Begins another session whose next frame has the number `next`. Frames below it are kept and repaired
-    /// in the new session; frames from it on are dropped.
+    /// Starts a new MoldUDP64 session at sequence number `next`. Earlier frames can still be retransmitted in
+    /// the new session; frames from `next` on are discarded.
     fn begin_session(&mut self, session: Session, next: u64);
 
-    /// Mutes or unmutes the publication. While muted it sends nothing but answers to repair requests.
+    /// Mutes or unmutes the publication. While muted, it sends only requested retransmissions.
     fn set_muted(&mut self, muted: bool);
 
-    /// Sets the active rules of the exchange. From rules 6 on no receiver is of an earlier release, so datagrams may be padded, bundled
-    /// and encrypted.
+    /// Sets the active rules version. Version 6 or later implies that all receivers support padded, bundled
+    /// and encrypted datagrams, so it enables those.
     fn set_rules(&mut self, _rules: Rules) {}
 
-    /// Sends the frames from this number on again, as far as they are kept.
+    /// Resends all frames from `number` on that are still retained.
     fn resend_from(&mut self, number: u64);
 
     /// Marks the frames below this number as no longer needed.
     fn release_below(&mut self, number: u64);
 
-    /// Ends the session: end-of-session packets are sent periodically, and repair requests are still
+    /// Ends the session: end-of-session packets are sent periodically, and retransmit requests are still
     /// answered.
     fn end_session(&mut self);
 
     /// Changes the group or peer to send to.
     fn set_destination(&mut self, destination: SocketAddrV4);
 
-    /// Sends published frames, heartbeats and repairs. Returns the amount of work done: while it is not 0
-    /// there may be more, even if no descriptor becomes readable.
+    /// Sends pending frames, heartbeats and retransmissions. Returns a work count. If it is non-zero, call
+    /// again without waiting for a descriptor, because there may be more to do.
     ///
     /// # Errors
-    /// A permanent fault, such as datagrams that are longer than the interface allows. A lost datagram is no
-    /// error.
+    /// Fails only on unrecoverable errors, such as a datagram that exceeds the interface's MTU. A lost
+    /// datagram is not an error.
     fn do_work(&mut self, now: Nanos) -> io::Result<usize>;
 
-    /// When to call `do_work` if nothing happens before.
+    /// The time by which `do_work` must be called, even if nothing else happens.
     fn next_deadline(&self) -> Option<Nanos>;
 
     /// Adds the descriptors that become readable when there is work. They may be watched edge-triggered.
@@ -109,18 +112,18 @@ pub trait Publication {
 
 /// The receiving end of a stream.
 pub trait Subscription {
-    /// Receives packets, delivers frames in order and requests missing ones. Returns the amount of work done:
-    /// while it is not 0 there may be more, even if no descriptor becomes readable. After a refused frame,
-    /// call it again when the consumer has room.
+    /// Receives packets, delivers frames in order and requests missing ones. Returns a work count. If it is
+    /// non-zero, poll again without waiting for a descriptor, because there may be more to do. If `deliver`
+    /// refuses a frame, poll again once the consumer has capacity.
     ///
     /// # Errors
-    /// A permanent fault.
+    /// Fails only on an unrecoverable socket error.
     fn poll(&mut self, now: Nanos, deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery) -> io::Result<usize>;
 
     /// Like [`Subscription::poll`], and delivers the frames of a datagram together.
     ///
     /// # Errors
-    /// A permanent fault.
+    /// Fails only on an unrecoverable socket error.
     fn poll_batches(&mut self, now: Nanos, take: TakeBatch<'_>) -> io::Result<usize> {
         self.poll(now, &mut singly(take))
     }
@@ -128,39 +131,41 @@ pub trait Subscription {
     /// Switches to another session, from frame `expected` on, and drops buffered frames of the previous one.
     fn begin_session(&mut self, session: Session, expected: u64);
 
-    /// Records that all frames below `next` exist in this session, although no packet has shown them, so that
-    /// missing ones are requested.
+    /// Tells the subscription that all frames below `next` exist, so that it requests any missing ones
+    /// without waiting for a packet to reveal the gap.
     fn expect_below(&mut self, now: Nanos, next: u64);
 
-    /// Sets the addresses to request repairs from, in turn.
+    /// Sets the addresses among which retransmit requests rotate.
     fn set_repair_sources(&mut self, sources: Vec<SocketAddr>);
 
-    /// For a stream of events: takes from the group only those of this engine, and requests missing ones only from the repair sources.
+    /// Restricts an event stream to one engine. Other engines' events on the group are ignored, and
+    /// retransmit requests go only to the configured repair sources.
     fn follow_only(&mut self, _engine: NodeId) {}
 
-    /// For the sequenced stream: the last acknowledgement that has come with its frames since the last call.
+    /// Takes the latest logger acknowledgement piggybacked on the sequenced stream since the previous call.
     fn take_ack(&mut self) -> Option<Ack> {
         None
     }
 
-    /// The next number according to the last packet of this session; `None` before the first one.
+    /// The sender's next sequence number, according to the session's most recent packet; `None` until a
+    /// packet arrives.
     fn announced_next(&self) -> Option<u64>;
 
-    /// The next number to deliver.
+    /// The sequence number of the next frame to deliver.
     fn expected(&self) -> u64;
 
-    /// Number of frames that are known to exist and not delivered.
+    /// The number of frames that are known to exist but have not been delivered yet.
     fn lag(&self) -> u64;
 
-    /// Since when the next frame has been requested without success; `None` while no frame is missing, or if
-    /// the transport never requests any.
+    /// When the next expected frame was first requested, if it is still missing. Always `None` for transports
+    /// that never request retransmissions.
     fn missing_since(&self) -> Option<Nanos> {
         None
     }
 
-    /// Sets whether packets of the group wake a sleeping thread. Without wake-ups they are read after
-    /// [`Self::schedule_read`], or at the next periodic wake-up: for readers that do not need them at once. Answers to
-    /// repair requests always wake.
+    /// Sets whether group packets wake a sleeping thread. Readers that are not latency-sensitive can disable
+    /// this; packets are then read after [`Self::schedule_read`] or at the next periodic wake-up.
+    /// Retransmissions always wake the thread.
     fn set_wakeups(&mut self, _enabled: bool) {}
 
     /// See [`Socket::prefer_own_thread`].
@@ -171,7 +176,8 @@ pub trait Subscription {
     /// Makes the next [`Subscription::poll`] read the socket although no wake-up has reported it as readable.
     fn schedule_read(&mut self) {}
 
-    /// Whether packets may be waiting. False only if none are, as far as this process knows.
+    /// Whether a read might return packets. `false` means that, as far as this process knows, none are
+    /// waiting.
     fn may_have_data(&self) -> bool {
         true
     }
@@ -179,7 +185,7 @@ pub trait Subscription {
     /// Time of the publisher's last packet.
     fn last_received(&self) -> Option<Nanos>;
 
-    /// When to call `poll` if nothing arrives before.
+    /// The time by which `poll` must be called, even if no packet arrives.
     fn next_deadline(&self) -> Option<Nanos>;
 
     /// Adds the descriptors that become readable when there is work. They may be watched edge-triggered.
@@ -189,22 +195,23 @@ pub trait Subscription {
     fn stats(&self) -> SubscriptionStats;
 }
 
-/// Takes a datagram with its sender and its verdict.
+/// A callback that receives a datagram's sender, its bytes and its cached validation results.
 pub type ShowShared<'a> = &'a mut dyn FnMut(SocketAddr, &[u8], &Verdict);
 
-/// A nonblocking datagram socket, to peers and groups, without order or repair.
+/// A nonblocking datagram socket, to peers and groups, without ordering or retransmission.
 pub trait Socket {
     /// Receives one batch and passes each datagram to `show`, with its sender. Returns the number of
     /// datagrams; 0 if none is waiting.
     ///
     /// # Errors
-    /// A permanent fault.
+    /// Fails only on an unrecoverable socket error.
     fn recv(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> io::Result<usize>;
 
-    /// Like [`Socket::recv`], with what other sockets of this process have found out about each datagram.
+    /// Like [`Socket::recv`], but also passes each datagram's [`Verdict`]: the validation results shared by
+    /// all readers in this process.
     ///
     /// # Errors
-    /// A permanent fault.
+    /// Fails only on an unrecoverable socket error.
     fn recv_shared(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
         self.recv(&mut |from, bytes| show(from, bytes, &Verdict::default()))
     }
@@ -212,13 +219,14 @@ pub trait Socket {
     /// Sends one datagram.
     ///
     /// # Errors
-    /// A permanent fault, such as a datagram that is longer than the interface allows.
+    /// An unrecoverable error, such as a datagram that is longer than the interface allows.
     fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome>;
 
-    /// Like [`Socket::send_to`], to a group. Members in this process get the datagram at once, the others perhaps in a bundle.
+    /// Sends one datagram to a group, allowing it to be delayed and bundled with others. Members in this
+    /// process always receive it immediately.
     ///
     /// # Errors
-    /// As there.
+    /// See [`Socket::send_to`].
     fn send_bundled(
         &mut self,
         bytes: &[u8],
@@ -231,10 +239,12 @@ pub trait Socket {
     /// See [`Publication::set_rules`].
     fn set_rules(&mut self, _rules: Rules) {}
 
-    /// Sets the group to which this socket sends a whole stream at present.
+    /// Declares the group, if any, to which this socket currently publishes a complete stream. Used by
+    /// [`Socket::prefer_own_thread`].
     fn set_published_group(&mut self, _group: Option<SocketAddr>) {}
 
-    /// Sends a batch of a publisher or responder. `group` is the address for [`crate::Destination::Group`].
+    /// Sends a batch of datagrams from a publisher or repair responder. `group` is the address for
+    /// [`crate::Destination::Group`].
     ///
     /// # Errors
     /// See [`Socket::send_to`].
@@ -243,12 +253,13 @@ pub trait Socket {
     /// Adds the descriptor that becomes readable when a datagram arrives. It may be watched edge-triggered.
     fn descriptors(&self, out: &mut Vec<RawFd>);
 
-    /// Sets whether datagrams wake a sleeping thread. Without wake-ups they are read after [`Self::schedule_read`], or
-    /// at the next periodic wake-up.
+    /// Sets whether datagrams wake a sleeping thread. Without wake-ups they are read after
+    /// [`Self::schedule_read`], or at the next periodic wake-up.
     fn set_wakeups(&mut self, _enabled: bool) {}
 
-    /// Like `set_wakeups(true)`, for a group with several publishers of the same stream. If one of them runs in this thread at present,
-    /// the copies of other processes cause no wake-ups. Call it in each cycle.
+    /// Like `set_wakeups(true)`, for a group on which several publishers send the same stream. While one of
+    /// them runs on this thread, the redundant copies from other processes do not wake it. Call this in every
+    /// cycle.
     fn prefer_own_thread(&mut self) {
         self.set_wakeups(true);
     }
@@ -256,7 +267,8 @@ pub trait Socket {
     /// Makes the next [`Socket::recv`] read the socket although no wake-up has reported it as readable.
     fn schedule_read(&mut self) {}
 
-    /// Whether packets may be waiting. False only if none are, as far as this process knows.
+    /// Whether a read might return packets. `false` means that, as far as this process knows, none are
+    /// waiting.
     fn may_have_data(&self) -> bool {
         true
     }

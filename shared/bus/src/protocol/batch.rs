@@ -1,4 +1,7 @@
-//! Packs frames into datagrams, and datagrams of equal length into one batch for the kernel (UDP GSO).
+//! Packs frames into datagrams, and datagrams into batches that take one system call to send.
+//!
+//! Batches use UDP generic segmentation offload (GSO), which requires all datagrams but the last to have the
+//! same length. A frame that does not fit in one datagram is fragmented.
 
 use crate::mold::{
     BLOCK_HEADER_LEN, FRAGMENT_FLAG, FRAGMENT_HEADER_LEN, HEADER_LEN, MAX_COUNT, MAX_UDP_PAYLOAD, header,
@@ -10,22 +13,24 @@ use wire::MAX_FRAME_LEN;
 
 /// Payload of a UDP datagram in an Ethernet frame of 1,500 bytes, over IPv4.
 pub const DEFAULT_MAX_DATAGRAM: usize = 1_472;
-/// The smallest datagram limit in bytes. It fits any frame without attachments, so that earlier releases get no fragments.
+/// The lowest allowed `max_datagram`, in bytes. Any frame without attachments fits, so earlier releases never
+/// receive fragments.
 pub(crate) const MIN_MAX_DATAGRAM: usize = HEADER_LEN + BLOCK_HEADER_LEN + MAX_FRAME_LEN;
-/// The most datagrams in one batch (Linux `UDP_MAX_SEGMENTS`).
+/// The maximum number of datagrams in one batch (Linux `UDP_MAX_SEGMENTS`).
 pub const MAX_BATCH_SEGMENTS: usize = 64;
-/// The most bytes in one batch. The kernel accepts one UDP datagram's worth, and seals need some of that.
+/// The maximum size of a batch. The kernel limits a batch to the maximum UDP payload, and this leaves space
+/// for each datagram's authentication trailer.
 pub(crate) const MAX_BATCH_BYTES: usize = 63_000;
 
 const _: () = assert!(MAX_BATCH_BYTES <= MAX_UDP_PAYLOAD);
 const _: () = assert!(MIN_MAX_DATAGRAM <= DEFAULT_MAX_DATAGRAM && DEFAULT_MAX_DATAGRAM <= MAX_BATCH_BYTES);
 
-/// Padding takes at most one of so many parts of a datagram.
+/// Padding may take up at most `1 / MAX_PADDING_SHARE` of a datagram.
 const MAX_PADDING_SHARE: usize = 4;
 
 /// Where the bytes of a fragment begin in its datagram.
 const FRAGMENT_AT: usize = HEADER_LEN + BLOCK_HEADER_LEN + FRAGMENT_HEADER_LEN;
-/// The most fragments of one frame.
+/// The maximum number of fragments per frame.
 pub(crate) const MAX_FRAGMENTS: usize = wire::MAX_MESSAGE_LEN.div_ceil(MIN_MAX_DATAGRAM - FRAGMENT_AT);
 
 /// Where a datagram goes.
@@ -33,18 +38,18 @@ pub(crate) const MAX_FRAGMENTS: usize = wire::MAX_MESSAGE_LEN.div_ceil(MIN_MAX_D
 pub enum Destination {
     /// To every subscriber: the driver's configured address, a multicast group or a single peer.
     Group,
-    /// To the peer that requested a repair.
+    /// To the peer that requested a retransmission.
     Peer(SocketAddr),
 }
 
 /// One or more datagrams to send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transmit<'a> {
-    /// Where they go.
+    /// The destination of all the datagrams.
     pub to: Destination,
-    /// Their bytes, end to end.
+    /// The datagrams, concatenated.
     pub bytes: &'a [u8],
-    /// The length of each but the last, which may be shorter. A single datagram has the length of all bytes.
+    /// The length of each datagram; the last may be shorter. For a single datagram, this is `bytes.len()`.
     pub segment_len: usize,
 }
 
@@ -58,12 +63,12 @@ impl<'a> Transmit<'a> {
 /// Limits of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct BatchLimits {
-    /// In bytes, [`MIN_MAX_DATAGRAM`] to [`MAX_BATCH_BYTES`].
+    /// The maximum datagram length in bytes, from [`MIN_MAX_DATAGRAM`] to [`MAX_BATCH_BYTES`].
     pub(crate) max_datagram: usize,
-    /// 1 to [`MAX_BATCH_SEGMENTS`].
+    /// The maximum number of datagrams per batch, from 1 to [`MAX_BATCH_SEGMENTS`].
     pub(crate) max_segments: usize,
-    /// Whether a nearly full datagram is filled up with zeros if another follows. Frames differ in length, so without that a batch ends
-    /// after about two datagrams.
+    /// Whether to zero-pad a nearly full datagram when another follows. GSO needs equal lengths and frames
+    /// vary in size, so without padding a batch ends after about two datagrams.
     pub(crate) pads: bool,
 }
 
@@ -84,7 +89,7 @@ impl BatchLimits {
 pub(crate) struct DatagramBatch {
     bytes: Vec<u8>,
     segment: usize,
-    /// The frame of which only the first fragments were packed, and how many bytes these have.
+    /// The sequence number of a partly packed fragmented frame, and the byte offset at which to resume.
     begun: Option<(u64, usize)>,
     /// Whether the batch has yet to be sent, or sent again.
     pub(crate) pending: bool,
@@ -107,7 +112,8 @@ impl DatagramBatch {
         Transmit { to, bytes: &self.bytes, segment_len: self.segment }
     }
 
-    /// Packs frames `from..until`, up to the first one that `lookup` does not have or the limits.
+    /// Fills the batch with frames `from..until`, stopping early at `limits` or at the first frame that
+    /// `lookup` lacks.
     pub(crate) fn fill<'f>(
         &mut self,
         session: &[u8; SESSION_LEN],
@@ -124,7 +130,9 @@ impl DatagramBatch {
             let long = if count == 0 && filled.next < until { lookup(filled.next) } else { None };
             let offset =
                 self.begun.filter(|(number, _)| *number == filled.next).map_or(0, |(_, offset)| offset);
-            // The number may stand for another frame by now. Its receivers find the mixture damaged, and request it.
+            // The sequence number may have been reused for a different frame since the last fragment, so
+            // check that the offset is in bounds. Receivers detect mixed fragments as corruption and request
+            // the frame again.
             let offset = if long.is_some_and(|frame| offset < frame.len()) { offset } else { 0 };
             if let Some(frame) = long {
                 len = limits.max_datagram.min(FRAGMENT_AT + frame.len() - offset);
@@ -171,7 +179,7 @@ impl DatagramBatch {
         filled
     }
 
-    /// The next frame is packed from its beginning, even if its first fragments were packed before.
+    /// Discards fragmentation progress, so that the next frame is packed from its first byte.
     pub(crate) fn forget_fragments(&mut self) {
         self.begun = None;
     }
@@ -184,7 +192,7 @@ impl DatagramBatch {
     }
 }
 
-/// How many frames from `from` on fit one datagram, and its length in bytes.
+/// Returns how many frames starting at `from` fit in one datagram, and that datagram's length.
 fn frames_that_fit<'f>(
     from: u64,
     until: u64,

@@ -1,5 +1,7 @@
-//! Preallocated frame buffers: the ring from which a publisher answers repair requests, and the slots under it, which also
-//! serve as the receive window.
+//! Preallocated frame storage for the publisher's retransmission ring and the receiver's reorder window.
+//!
+//! Fixed-size slots give constant-time lookup by sequence number, without allocating. Only frames longer than
+//! `MAX_FRAME_LEN` ("long" frames) need a separate buffer.
 
 use super::overflow::Overflow;
 use memory::{Unforked, prefetch, with_huge_pages};
@@ -14,14 +16,14 @@ use wire::{MAX_FRAME_LEN, MAX_MESSAGE_LEN};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct FrameRing {
     slots: FrameSlots,
-    /// Frames `oldest..next` are held: at most as many as there are slots.
+    /// The slots hold frames `oldest..next_number`.
     oldest: u64,
     next_number: u64,
-    /// Frames below it are released; never above `next`.
+    /// The owner no longer needs frames below this number. Never above `next_number`.
     released_below: u64,
-    /// The most bytes of long frames, whose memory comes in addition to that of the slots.
+    /// The memory budget for frames that are too long for a slot and are allocated separately.
     max_long_bytes: usize,
-    /// Frames before `oldest`.
+    /// Frames before `oldest` that were evicted from the slots but are retained because of a burst.
     pub(crate) overflow: Overflow,
 }
 
@@ -44,7 +46,8 @@ impl FrameRing {
         }
     }
 
-    /// A ring that also drops its oldest frames, released or not, once those longer than a slot take more than this.
+    /// Caps the memory used by frames that are too long for a slot. Above the cap, the ring evicts its oldest
+    /// frames, even unreleased ones.
     #[must_use]
     pub fn with_max_long_bytes(self, max_long_bytes: usize) -> Self {
         Self { max_long_bytes, ..self }
@@ -71,7 +74,7 @@ impl FrameRing {
         number
     }
 
-    /// Gives up the slot of the oldest frame.
+    /// Evicts the oldest frame from its slot, copying it to the overflow buffer if that is open.
     #[inline]
     fn pass_oldest(&mut self) {
         if self.overflow.is_open() {
@@ -89,7 +92,7 @@ impl FrameRing {
         if number < self.next_number { self.slots.get(number) } else { None }
     }
 
-    /// Changes each held frame with one of these numbers.
+    /// Applies `change` in place to every retained frame in `numbers`.
     pub(crate) fn change_each(&mut self, numbers: std::ops::Range<u64>, mut change: impl FnMut(&mut [u8])) {
         for number in numbers.start.max(self.oldest())..numbers.end.min(self.next_number) {
             change(self.overflow.get_mut(number).unwrap_or_else(|| self.slots.frame_mut(number)));
@@ -102,7 +105,7 @@ impl FrameRing {
         self.overflow.first().unwrap_or(self.oldest)
     }
 
-    /// The number that the next frame will get.
+    /// The sequence number that the next frame will get.
     #[must_use]
     pub const fn next_number(&self) -> u64 {
         self.next_number
@@ -153,10 +156,10 @@ impl FrameRing {
 
 const _: () = assert!(MAX_MESSAGE_LEN <= u16::MAX as usize);
 
-/// The most memory that a slot keeps for its next long frame. Otherwise a stream with a very long one now and then would come to have that
-/// much for every slot.
+/// The largest long-frame buffer that a slot keeps for reuse. Without this cap, occasional very long frames
+/// would eventually leave a large buffer in every slot.
 const KEPT_LONG_LEN: usize = 2 * MAX_FRAME_LEN;
-/// How many slots ahead the memory is loaded.
+/// The prefetch distance, in slots.
 const PREFETCHED_SLOTS: usize = 2;
 
 /// Frame `n` is in slot `(n - origin) % slots`. The owner ensures that no two live frames share a slot.
@@ -166,24 +169,24 @@ pub(crate) struct FrameSlots {
     lens: Box<[u16]>,
     /// `MAX_FRAME_LEN` bytes per slot.
     bytes: Unforked<u8>,
-    /// For each slot, the memory for a frame that is too long for it. Empty until there is one.
+    /// Per-slot buffers for frames longer than `MAX_FRAME_LEN`. Empty until the first such frame.
     long: Vec<Vec<u8>>,
-    /// The memory of all these.
+    /// The total capacity of the buffers in `long`.
     long_bytes: usize,
-    /// The number of a frame that has the first slot.
+    /// The sequence number that maps to slot 0.
     origin: u64,
 }
 
 impl FrameSlots {
     pub(crate) fn new(slots: usize) -> Self {
-        // Written now, so that the kernel maps all pages. Otherwise each page would fault when the first
-        // frame reaches it, and a burst would wait.
+        // Pre-fault every page by writing to it now. Otherwise page faults would stall the first burst of
+        // frames.
         let mut bytes = with_huge_pages(Vec::with_capacity(slots * MAX_FRAME_LEN));
         bytes.resize(slots * MAX_FRAME_LEN, u8::MAX);
         Self::of(bytes)
     }
 
-    /// Slots that are there at once. The kernel maps each page when the first frame reaches it.
+    /// Allocates slots without pre-faulting them. Construction is fast, but each page faults on first use.
     pub(crate) fn unmapped(slots: usize) -> Self {
         Self::of(vec![0; slots * MAX_FRAME_LEN])
     }
@@ -202,9 +205,9 @@ impl FrameSlots {
         self.lens.len()
     }
 
-    /// Gives this frame the first slot. All slots must be empty, and no earlier frame may follow.
+    /// Maps frame `number` to slot 0. All slots must be empty, and no earlier frame may be stored afterwards.
     ///
-    /// A window that is emptied again and again then uses the same few slots, which stay in the caches.
+    /// A window that drains often then keeps reusing the same few slots, which stay in the CPU cache.
     pub(crate) fn begin_at(&mut self, number: u64) {
         self.origin = number;
     }
@@ -221,7 +224,8 @@ impl FrameSlots {
             self.free_long(slot, KEPT_LONG_LEN);
         }
         self.bytes[slot * MAX_FRAME_LEN..][..frame.len()].copy_from_slice(frame);
-        // A ring is larger than the caches, and the processor's own prefetcher does not cross pages.
+        // Prefetch an upcoming slot: the ring is larger than the CPU caches, and the hardware prefetcher
+        // stops at page boundaries.
         prefetch(self.bytes.as_chunks::<MAX_FRAME_LEN>().0, slot + PREFETCHED_SLOTS);
     }
 
@@ -236,7 +240,7 @@ impl FrameSlots {
         self.long_bytes += long.capacity();
     }
 
-    /// Frees a slot's memory for long frames, if that is more than `kept`.
+    /// Frees the slot's long-frame buffer if its capacity exceeds `kept`.
     #[cold]
     fn free_long(&mut self, slot: usize, kept: usize) {
         if let Some(long) = self.long.get_mut(slot).filter(|long| long.capacity() > kept) {
@@ -244,7 +248,7 @@ impl FrameSlots {
         }
     }
 
-    /// Empties a slot, and frees all memory that it has had for a long frame.
+    /// Empties a frame's slot and frees its long-frame buffer.
     fn free(&mut self, number: u64) {
         self.clear(number);
         self.free_long(self.slot(number), 0);
@@ -297,7 +301,7 @@ impl FrameSlots {
     }
 }
 
-/// Panics if a frame has not 1 to `MAX_MESSAGE_LEN` bytes: that is a fault of the caller.
+/// Panics unless the frame is 1 to `MAX_MESSAGE_LEN` bytes long. Any other length is a bug in the caller.
 pub(crate) fn assert_frame(number: u64, frame: &[u8]) {
     assert!(
         !frame.is_empty() && frame.len() <= MAX_MESSAGE_LEN,
@@ -306,7 +310,7 @@ pub(crate) fn assert_frame(number: u64, frame: &[u8]) {
     );
 }
 
-// Bytes behind a frame are left over from earlier ones, so they do not count for equality.
+// Compare only the frames, ignoring stale bytes in the unused part of each slot.
 impl PartialEq for FrameSlots {
     fn eq(&self, other: &Self) -> bool {
         self.frames().eq(other.frames())

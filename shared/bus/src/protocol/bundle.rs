@@ -1,20 +1,23 @@
-//! Several datagrams as one: a mark, then each behind its length, as the blocks of MoldUDP64 are.
+//! The encoding of a bundle, which carries several datagrams in one: a magic prefix, then length-prefixed
+//! datagrams in the format of MoldUDP64 blocks.
 
 use crate::mold::{BLOCK_HEADER_LEN, Blocks};
 use std::net::SocketAddr;
 
-/// No other datagram begins like this. Where the last two bytes stand, it has text, a version or a length.
+/// The magic prefix of a bundle. Other datagrams have text, a version or a length in bytes 4 and 5, so they
+/// never have `0xFFFF` there.
 const MARK: &[u8; 6] = b"BNDL\xff\xff";
 
-/// How a datagram to a group may leave its process together with others that the same thread sends in the same cycle.
+/// How a datagram for a group is combined with others that the same thread sends in the same cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Bundling {
-    /// It waits for others, at most until the end of the cycle.
+    /// Holds the datagram back so that others can join it, at most until the end of the cycle.
     Wait {
-        /// The longest datagram that they may make together.
+        /// The maximum length of the resulting bundle.
         max_len: usize,
     },
-    /// If datagrams wait for this other group, they leave now and take it along. Its receivers must read that group too.
+    /// Piggybacks on the bundle pending for the given group, if any, and sends it immediately. The datagram's
+    /// intended receivers must also subscribe to that group.
     Join(SocketAddr),
 }
 
@@ -41,7 +44,7 @@ impl Bundle {
         true
     }
 
-    /// What is sent: a single datagram as it is.
+    /// The bytes to send. A lone datagram is sent without the bundle framing.
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes[if self.count == 1 { MARK.len() + BLOCK_HEADER_LEN } else { 0 }..]
     }
@@ -52,7 +55,8 @@ impl Bundle {
     }
 }
 
-/// Passes on the datagrams of a bundle, as far as they are whole, or any other datagram itself.
+/// Calls `show` for each complete datagram in a bundle. A datagram that is not a bundle is passed through
+/// unchanged.
 #[inline]
 pub(crate) fn unpack(received: &[u8], mut show: impl FnMut(&[u8])) {
     match received.strip_prefix(MARK) {

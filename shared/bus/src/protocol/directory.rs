@@ -1,11 +1,12 @@
-//! Who is a member of which group, in a network without multicast.
+//! Group membership discovery for networks without multicast.
 //!
-//! Each process announces the groups that it has joined, and the port at which it receives each. It announces them to the configured
-//! nodes, and to every process whose announcements it receives. So a console, a new host or a host with another address needs no entry
-//! in the configuration of the others.
+//! Each process announces the groups that it has joined, and its receiving port for each. Announcements go to
+//! the configured nodes and to every process that it hears from. A console, a new host or a host whose
+//! address changed therefore needs no entry in the others' configuration.
 //!
-//! Two processes that run the same node, as when a replaced host comes back, must receive each other so that one exits. Neither has the
-//! other's address, so every process that knows both lists them as duplicates.
+//! If two processes run the same node, as when a replaced host comes back, they must hear from each other so
+//! that one exits. Neither knows the other's address, so any process that knows both lists them as
+//! duplicates.
 //!
 //! ```text
 //! magic (4) | cluster (8) | process (8) | serial (8) | leaves (1) | nodes (1) | memberships (1)
@@ -13,7 +14,7 @@
 //! duplicates (1)               each duplicate: its address (4), its port for announcements (2)
 //! ```
 //!
-//! Numbers are big-endian. A member's address is the one that its announcement comes from.
+//! Integers are big-endian. A member's IP address is the source address of its announcement.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -22,15 +23,15 @@ use wire::{Nanos, NodeId};
 const MAGIC: [u8; 4] = *b"LSD1";
 /// The time between two announcements.
 const INTERVAL: Nanos = Nanos::from_millis(500);
-/// A change is announced this often in quick succession, since one datagram may be lost.
+/// How many times a change is repeated at `QUICK_INTERVAL`, in case an announcement is lost.
 const QUICK_REPEATS: u8 = 3;
 pub(crate) const QUICK_INTERVAL: Nanos = Nanos::from_millis(50);
-/// A silent process is forgotten after this time. It is shorter than the 8 s after which Linux gives up a neighbour: from then on
-/// datagrams to it would wait in the send buffer, and leave no room for those to others.
+/// A silent peer is evicted after this long. It must be less than the 8 s after which Linux marks a neighbour
+/// unreachable: datagrams to that peer would then fill the send buffer and block traffic to the others.
 const FORGET_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// The most other processes. Each one makes sending more expensive.
+/// The maximum number of peer processes. Each one adds to the cost of every group send.
 pub(crate) const MAX_PEERS: usize = 256;
-/// The most nodes, memberships or duplicates that an announcement lists.
+/// The maximum number of nodes, memberships or duplicates that an announcement lists.
 const MAX_LISTED: usize = 64;
 
 /// A group, and the port at which a process receives it.
@@ -43,9 +44,9 @@ pub(crate) struct Membership {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Announcement {
     cluster: u64,
-    /// Distinguishes the process from all others.
+    /// A random id for the announcing process.
     process: u64,
-    /// Counts its announcements, since datagrams can overtake each other.
+    /// Increases with each announcement, so that receivers can discard reordered ones.
     serial: u64,
     leaves: bool,
     nodes: Vec<NodeId>,
@@ -75,7 +76,7 @@ impl Announcement {
         bytes
     }
 
-    /// Bytes after the last duplicate are left to later releases.
+    /// Decodes an announcement. Trailing bytes are ignored so that later releases can add fields.
     fn decode(bytes: &[u8]) -> Option<Self> {
         fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
             let (first, after) = rest.split_first_chunk()?;
@@ -109,11 +110,12 @@ struct Peer {
     heard_at: Nanos,
 }
 
-/// What one process knows of the members.
+/// One process's view of all group memberships.
 #[derive(Clone, Debug)]
 pub(crate) struct Directory {
     own: Announcement,
-    /// By the address of their announcements, so that a restarted process replaces its predecessor at once.
+    /// Keyed by the source address of their announcements, so that a restarted process immediately replaces
+    /// its predecessor.
     peers: BTreeMap<SocketAddrV4, Peer>,
     due: Nanos,
     quick_repeats: u8,
@@ -149,7 +151,7 @@ impl Directory {
         }
     }
 
-    /// The next announcement tells the others to forget this process.
+    /// Schedules an immediate announcement that this process is leaving.
     pub(crate) fn close(&mut self) {
         self.own.leaves = true;
         self.announce_at_once();
@@ -159,7 +161,8 @@ impl Directory {
         (self.due, self.quick_repeats) = (Nanos(0), QUICK_REPEATS);
     }
 
-    /// Takes a datagram. Anything but an announcement of another process of this cluster is ignored.
+    /// Applies a peer's announcement. Ignores invalid datagrams, other clusters and this process's own
+    /// announcements.
     pub(crate) fn handle_datagram(&mut self, now: Nanos, from: SocketAddrV4, bytes: &[u8]) {
         let is_peer = |new: &Announcement| new.cluster == self.own.cluster && new.process != self.own.process;
         let Some(new) = Announcement::decode(bytes).filter(is_peer) else { return };
@@ -181,8 +184,8 @@ impl Directory {
         }
     }
 
-    /// Forgets silent processes, and returns an announcement if one is due. It goes to all [`Directory::peers`], and to each configured
-    /// node that is not [`Directory::is_found`].
+    /// Evicts silent peers and returns an announcement if one is due. Send it to all [`Directory::peers`],
+    /// and to every configured node for which [`Directory::is_found`] is false.
     pub(crate) fn poll_announcement(&mut self, now: Nanos) -> Option<Vec<u8>> {
         let before = self.peers.len();
         self.peers.retain(|_, peer| now.since(peer.heard_at) < FORGET_AFTER);
@@ -200,13 +203,13 @@ impl Directory {
         Some(self.own.encode())
     }
 
-    /// Where the other processes receive announcements, including the duplicates that they list.
+    /// The addresses to announce to: all known peers, plus any duplicate processes that they report.
     pub(crate) fn peers(&self) -> impl Iterator<Item = SocketAddrV4> {
         let listed = self.peers.values().flat_map(|peer| &peer.last.duplicates);
         self.peers.keys().chain(listed).copied().collect::<BTreeSet<_>>().into_iter()
     }
 
-    /// Whether this process runs the node, or has heard one at this address that does.
+    /// Whether `node` runs in this process or in a known peer on `host`.
     pub(crate) fn is_found(&self, node: NodeId, host: Ipv4Addr) -> bool {
         self.own.nodes.contains(&node)
             || self.peers.iter().any(|(at, peer)| *at.ip() == host && peer.last.nodes.contains(&node))
@@ -335,7 +338,7 @@ mod tests {
 
     #[test]
     fn two_processes_of_one_node_find_each_other_through_a_third() {
-        // The one with the number 9 is not where the configuration has node 1.
+        // Process 9 also runs node 1, but not at that node's configured address.
         let processes =
             [(0, 0), (1, 1), (9, 1)].map(|(at, node)| (at, (host(at), member(1, at.into(), node, 7))));
         let random = SmallRng::seed_from_u64(1);

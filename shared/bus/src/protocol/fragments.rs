@@ -1,26 +1,29 @@
-//! Puts frames together that did not fit one datagram.
+//! Reassembles frames that were fragmented across datagrams.
 
 use crate::mold::Fragment;
 
-/// Frames that are put together at the same time. A further one displaces another, which is then requested again like a lost one.
+/// The maximum number of frames being reassembled at once. Beyond that, a partial frame is evicted and later
+/// requested again as if lost.
 const MAX_PARTIAL_FRAMES: usize = 8;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct PartialFrame {
     number: u64,
     bytes: Vec<u8>,
-    /// The start and the end of each part that has come, sorted. Senders with different `max_datagram` cut differently, so they may overlap.
+    /// The sorted byte ranges received so far. Incoming ranges may overlap, because senders with different
+    /// `max_datagram` split a frame differently.
     parts: Vec<(usize, usize)>,
 }
 
-/// The frames of which some fragments have come.
+/// The reassembly buffer for partly received frames.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct PartialFrames {
     frames: Vec<PartialFrame>,
 }
 
 impl PartialFrames {
-    /// Takes a fragment of frame `number`, and returns the frame if it is complete now. Frames below `expected` are no longer needed.
+    /// Adds a fragment of frame `number` and returns the frame if it is now complete. Also discards partial
+    /// frames below `expected`.
     pub(crate) fn add(&mut self, number: u64, fragment: &Fragment<'_>, expected: u64) -> Option<Vec<u8>> {
         self.frames.retain(|frame| {
             frame.number >= expected && (frame.number != number || frame.bytes.len() == fragment.frame_len)
@@ -28,7 +31,8 @@ impl PartialFrames {
         let at = match self.frames.binary_search_by_key(&number, |frame| frame.number) {
             Ok(at) => at,
             Err(at) => {
-                // The lowest numbers stay: delivery waits for them.
+                // If the buffer is full, evict the highest-numbered frame: in-order delivery needs the lowest
+                // ones first.
                 self.frames.truncate(MAX_PARTIAL_FRAMES - 1);
                 let at = at.min(self.frames.len());
                 self.frames.insert(

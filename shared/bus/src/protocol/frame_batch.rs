@@ -1,14 +1,16 @@
-//! Consecutive frames that a node takes in one step, in the datagram that has brought them.
+//! A zero-copy view of the consecutive frames in one datagram, so that a node can consume them in a single
+//! call.
 
 use crate::gap::Delivery;
 use crate::mold::Blocks;
 use crate::verdict::Verdict;
 use wire::{Frame, FrameError};
 
-/// Takes frames from the beginning of a batch, and returns how many. The others count as [refused](Delivery::Refused).
+/// A callback that consumes a prefix of a batch and returns how many frames it took. The rest count as
+/// [refused](Delivery::Refused).
 pub type TakeBatch<'a> = &'a mut dyn FnMut(&FrameBatch<'_>) -> usize;
 
-/// Offers each frame as a batch of its own.
+/// Adapts a batch callback into a per-frame callback by wrapping each frame in a batch of one.
 pub(crate) fn singly(take: TakeBatch<'_>) -> impl FnMut(u64, &[u8]) -> Delivery {
     |number, frame| match take(&FrameBatch::single(number, frame)) {
         0 => Delivery::Refused,
@@ -23,7 +25,7 @@ pub struct FrameBatch<'a> {
     count: usize,
     head: &'a [u8],
     tail: Blocks<'a>,
-    /// All frames of their datagram, and what this process knows of them.
+    /// All frames in the source datagram, including any skipped ones, and its cached validation results.
     datagram: Option<(Blocks<'a>, &'a Verdict)>,
 }
 
@@ -48,13 +50,13 @@ impl<'a> FrameBatch<'a> {
         self.first
     }
 
-    /// The number behind its last frame.
+    /// One past the sequence number of the last frame.
     #[must_use]
     pub const fn end(&self) -> u64 {
         self.first + self.count as u64
     }
 
-    /// The same without so many of its first frames; `None` if no frame is left.
+    /// Drops the first `count` frames. Returns `None` if none remain.
     pub(crate) fn skip(mut self, count: usize) -> Option<Self> {
         if count >= self.count {
             return None;
@@ -79,10 +81,10 @@ impl<'a> FrameBatch<'a> {
         numbered.take_while(|(frame, number)| take(*number, frame).is_accepted()).count()
     }
 
-    /// The frames of a batch of the sequenced stream, whose checksums the subscription has checked.
+    /// Parses the batch as log frames. The subscription must already have verified their checksums.
     ///
-    /// The first node of a process that asks for them checks the chain within the datagram. So [`Frame::follows`] computes it only for
-    /// the first frame, in each node.
+    /// The first node in the process to call this verifies the hash chain within the datagram and caches the
+    /// result. In every node, [`Frame::follows`] then needs to hash only the batch's first frame.
     #[inline]
     pub fn sequenced(&self) -> impl Iterator<Item = Result<Frame<'a>, FrameError>> + use<'a> {
         let is_chained = self.count > 1
@@ -116,7 +118,7 @@ mod tests {
     use wire::frame::{self, Origin};
     use wire::{Chain, Epoch, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, SourceSeq};
 
-    /// A datagram of four frames. The one with the number `foreign` is of another history.
+    /// Builds a datagram of four frames in which frame `foreign` breaks the hash chain.
     fn datagram(foreign: u64) -> Vec<u8> {
         let (mut datagram, mut last) = (header(b"DEMS000001", 1, 4).to_vec(), Position::GENESIS);
         for number in 1..=4 {

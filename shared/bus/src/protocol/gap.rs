@@ -1,5 +1,13 @@
-//! Gap repair without I/O: delivers the frames of a stream in order, keeps early ones in the receive window,
-//! and says which missing ones to request.
+//! Gap detection and recovery for one stream. Frames are delivered exactly once and in order, despite loss,
+//! duplication and reordering.
+//!
+//! In-order frames go straight to the consumer without being copied. Frames that arrive early, or that the
+//! consumer has no capacity for, wait in a bounded receive window. Frames beyond the window are dropped and
+//! requested later, so a slow consumer never blocks the publisher.
+//!
+//! A later frame or a heartbeat reveals a gap. After a short wait, in case the network merely reordered
+//! packets, [`GapRepair::poll_request`] returns the range to request, and repeats it on timeout. The caller
+//! supplies the time and does all I/O, so the simulator can drive this code deterministically.
 
 use crate::buffers::{FrameSlots, assert_frame};
 use crate::fragments::PartialFrames;
@@ -8,19 +16,20 @@ use crate::mold::{Fragment, MAX_COUNT};
 use std::hash::{Hash, Hasher};
 use wire::Nanos;
 
-/// The most requests that may be outstanding at the same time.
+/// The maximum number of requests that may be outstanding at the same time.
 pub const MAX_OUTSTANDING_REQUESTS: usize = 16;
 
-/// The most frames that any responder sends in one answer, if none has more than 256 bytes and
-/// datagrams have 1,472 (asserted in `repair`). With longer frames the rest may cost a retry.
+/// The default number of frames per retransmit request. Any responder can send this many in one response,
+/// given frames of up to 256 bytes and 1,472-byte datagrams (asserted in `repair`). Longer frames may need a
+/// retry for the remainder.
 pub const DEFAULT_MAX_REQUEST: u16 = 320;
 
-/// A consumer's answer to a frame.
+/// Whether a consumer accepted a frame or is applying backpressure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Delivery {
     /// The frame was taken; the next one may be delivered.
     Accepted,
-    /// The consumer has no room. The frame counts as not received, and no later one is delivered before it.
+    /// The consumer has no capacity. The frame will be offered again before any later one.
     Refused,
 }
 
@@ -33,19 +42,19 @@ impl Delivery {
     }
 }
 
-/// Size of the receive window, and timing of repair requests.
+/// Size of the receive window, and timing of retransmit requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct GapConfig {
     /// Size of the receive window, in frames from the expected one on. 0 is go-back-N: frames out of order
     /// are dropped and requested again.
     pub window: usize,
-    /// Time that a gap is given to close by itself, since networks reorder, in ns. The request follows after
-    /// one to two of these.
+    /// How long to wait for reordered packets before requesting a gap, in ns. The actual delay is one to two
+    /// times this value.
     pub request_after_ns: u64,
-    /// Time without any frame of the answer after which a request is repeated, in ns.
+    /// The retry timeout in ns: a request is repeated if none of its frames arrives for this long.
     pub retry_after_ns: u64,
-    /// The most frames in one request, 1 to 65,534. Above [`DEFAULT_MAX_REQUEST`] a responder may cut the
-    /// answer short, and the rest costs a retry.
+    /// The maximum number of frames per request, 1 to 65,534. Above [`DEFAULT_MAX_REQUEST`], a responder may
+    /// truncate its response, and the remainder needs a retry.
     pub max_request: u16,
 }
 
@@ -68,8 +77,8 @@ pub struct GapRequest {
     pub first: u64,
     /// Number of frames.
     pub count: u16,
-    /// How often requests have gone unanswered since the receiver last had every frame. A driver with several
-    /// sources asks number `attempt % sources`, and so stays with one that answers.
+    /// The number of unanswered attempts since the receiver was last caught up. A caller with several sources
+    /// asks source `attempt % sources`, which moves on from a silent source and sticks with a responsive one.
     pub attempt: u32,
 }
 
@@ -86,12 +95,12 @@ pub struct GapStats {
     pub dropped_beyond_window: u64,
     /// Frames that the consumer refused.
     pub refused: u64,
-    /// Requests made.
+    /// Retransmit requests made.
     pub requests: u64,
-    /// Frames in these requests.
+    /// The total number of frames in all retransmit requests.
     pub requested_frames: u64,
-    /// Those of them that were published while this receiver was subscribed, so they were lost or late. The
-    /// others are history that a new receiver has to request.
+    /// Requested frames that were published after this receiver subscribed, and so were lost or late.
+    /// Excludes the history that a new receiver requests to catch up.
     pub missed_frames: u64,
 }
 
@@ -105,12 +114,12 @@ struct OutstandingRequest {
     missing: u64,
     retry_at: Nanos,
     attempt: u32,
-    /// Whether the source has sent any frame of it.
+    /// Whether any of the requested frames has arrived.
     is_answered: bool,
 }
 
-/// Gives the network time to reorder: missing frames below `end` may be requested `request_after_ns` after
-/// the start.
+/// The grace period for reordered packets. Missing frames below `end` may be requested once
+/// `request_after_ns` has passed since `started_at`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct ReorderTimer {
     end: u64,
@@ -119,17 +128,18 @@ struct ReorderTimer {
 
 /// Delivers frames 1, 2, 3, ... in order and exactly once, in any order of arrival.
 ///
-/// Equality compares future behaviour, so it ignores the counters.
+/// Equality ignores the statistics, which do not affect future behaviour.
 #[derive(Clone, Debug)]
 pub struct GapRepair {
     config: GapConfig,
     /// The next number to deliver; every frame below it was delivered.
     expected: u64,
-    /// Frames below it are known to exist; never below `expected`.
+    /// One past the highest frame known to exist. Never below `expected`.
     known_end: u64,
-    /// Missing frames below it had their time to arrive and may be requested.
+    /// Missing frames below this number are past the reordering grace period and may be requested.
     requestable_end: u64,
-    /// Frames below it were published before this receiver subscribed; `None` until the first packet.
+    /// Frames below this number were published before this receiver subscribed; `None` until the first
+    /// packet.
     history_end: Option<u64>,
     reorder_timer: Option<ReorderTimer>,
     /// The receive window: frames numbered `expected .. expected + window`; `None` for go-back-N.
@@ -137,27 +147,27 @@ pub struct GapRepair {
     /// Number of frames in the window.
     buffered: usize,
     partial: PartialFrames,
-    /// Oldest first; the ranges do not overlap.
+    /// Retransmit requests in flight, oldest first. Their ranges do not overlap.
     outstanding: Vec<OutstandingRequest>,
     attempt: u32,
     stats: GapStats,
 }
 
 impl GapRepair {
-    /// A receiver that has every frame below `expected`.
+    /// Creates a receiver that starts delivering at frame `expected`.
     ///
     /// # Panics
-    /// If `config.max_request` cannot stand in a request packet.
+    /// If `config.max_request` is 0 or too large for a request packet.
     #[must_use]
     pub fn new(expected: u64, config: GapConfig) -> Self {
         Self::with_window(expected, config, FrameSlots::new)
     }
 
-    /// The same for a receiver that is made while clients wait: mapping the memory of a window takes milliseconds, so that is left to
-    /// the first frames that have to wait there.
+    /// Like [`GapRepair::new`], but does not pre-fault the window's memory, which takes milliseconds. Use it
+    /// when clients are waiting; pages then fault as frames are first buffered.
     ///
     /// # Panics
-    /// As [`GapRepair::new`].
+    /// See [`GapRepair::new`].
     #[must_use]
     pub fn with_unmapped_window(expected: u64, config: GapConfig) -> Self {
         Self::with_window(expected, config, FrameSlots::unmapped)
@@ -237,7 +247,8 @@ impl GapRepair {
         self.start_reorder_timer(now);
     }
 
-    /// Like [`GapRepair::handle_packet`]. While no frame waits or is requested, the new ones are delivered as one batch.
+    /// Like [`GapRepair::handle_packet`], with a fast path: if there is no gap, buffered frame or outstanding
+    /// request, all new frames are delivered in one call.
     pub(crate) fn handle_batch(&mut self, now: Nanos, batch: FrameBatch<'_>, take: TakeBatch<'_>) {
         let (first, end) = (batch.first(), batch.end());
         if first > self.expected || self.buffered > 0 || !self.outstanding.is_empty() {
@@ -262,9 +273,10 @@ impl GapRepair {
         self.start_reorder_timer(now);
     }
 
-    /// Counts the frames `first..next` as duplicates, if all of them were received before. Returns whether they were.
+    /// Returns `true`, and counts them as duplicates, if all frames in `first..next` were already received.
     pub fn skip_duplicates(&mut self, first: u64, next: u64) -> bool {
-        // The frames of a window without a hole wait for the consumer.
+        // If the window has no gaps, every known frame has been received and is only waiting for the
+        // consumer.
         let received_end = if self.buffered as u64 == self.lag() { self.known_end } else { self.expected };
         if next <= received_end {
             self.history_end.get_or_insert(first);
@@ -273,7 +285,8 @@ impl GapRepair {
         next <= received_end
     }
 
-    /// Handles a fragment of frame `number`. A frame that is complete and not damaged is handled like one of a packet.
+    /// Handles a fragment of frame `number`. Once reassembled, the frame is processed like any other, unless
+    /// `is_damaged` rejects it.
     pub fn handle_fragment(
         &mut self,
         now: Nanos,
@@ -291,7 +304,7 @@ impl GapRepair {
         }
     }
 
-    /// Handles the publisher's next number: all frames below it exist.
+    /// Records that all frames below `next` exist, which reveals losses at the tail of the stream.
     pub fn handle_heartbeat(&mut self, now: Nanos, next: u64) {
         self.history_end.get_or_insert(next);
         self.known_end = self.known_end.max(next);
@@ -323,12 +336,13 @@ impl GapRepair {
         (self.expected - before) as usize
     }
 
-    /// The next range to request; call it until `None` after every packet, heartbeat and deadline.
+    /// Returns the next range of frames to request. Call it until it returns `None` after every packet,
+    /// heartbeat and deadline.
     ///
-    /// A range is requested once, and again only when `retry_after_ns` has passed without any frame of it. It
-    /// ends at the first frame in the window, and lies within the window unless it begins at the expected
-    /// frame. Further ranges are requested without waiting while at most half of `max_request` frames are
-    /// outstanding, or a quarter of the window if more than the window is missing.
+    /// A range is requested again only if none of its frames arrives for `retry_after_ns`. It stops at the
+    /// first buffered frame, and stays within the window unless it starts at the next expected frame.
+    /// Requests are pipelined while at most `max_request / 2` frames are outstanding, or up to a quarter of
+    /// the window if the lag exceeds the window.
     pub fn poll_request(&mut self, now: Nanos) -> Option<GapRequest> {
         if self.expected >= self.known_end {
             return None;
@@ -336,7 +350,8 @@ impl GapRepair {
         self.check_reorder_timer(now);
         self.expire_requests(now);
         let outstanding: u64 = self.outstanding.iter().map(|request| request.missing).sum();
-        // A receiver gets one answer in a cycle. Under overload more than that is published meanwhile, so it would never catch up.
+        // Pipeline more requests when far behind. Otherwise the receiver gets one response per cycle, which
+        // under overload is less than is published in that time, so it would never catch up.
         let window = self.config.window as u64;
         let ahead = if self.lag() > window { window / 4 } else { 0 };
         if outstanding > ahead.max(u64::from(self.config.max_request) / 2)
@@ -360,8 +375,8 @@ impl GapRepair {
         Some(GapRequest { first, count, attempt: self.attempt })
     }
 
-    /// When [`GapRepair::poll_request`] may return a request although no packet arrives. A consumer that
-    /// refused a frame calls [`GapRepair::drain`] itself.
+    /// The next time at which a timer may make [`GapRepair::poll_request`] return a request. This does not
+    /// cover refused frames: the consumer must call [`GapRepair::drain`] when it has capacity.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
         if self.expected >= self.known_end {
@@ -375,13 +390,13 @@ impl GapRepair {
         retries.chain(reordered).min()
     }
 
-    /// The next number to deliver.
+    /// The sequence number of the next frame to deliver.
     #[must_use]
     pub const fn expected(&self) -> u64 {
         self.expected
     }
 
-    /// Number of frames that are known to exist and not delivered.
+    /// The number of frames that are known to exist but have not been delivered yet.
     #[must_use]
     pub const fn lag(&self) -> u64 {
         self.known_end - self.expected
@@ -426,7 +441,7 @@ impl GapRepair {
         }
     }
 
-    /// Keeps a frame that is not in order yet, if the window reaches that far.
+    /// Buffers a frame that cannot be delivered yet, or drops it if it is beyond the window.
     fn buffer(&mut self, now: Nanos, number: u64, frame: &[u8]) {
         if self.is_buffered(number) {
             self.stats.duplicates += 1;
@@ -473,7 +488,8 @@ impl GapRepair {
         }
     }
 
-    /// The source did answer and the consumer had no room, so there is no reason to ask another source.
+    /// Marks the request for frame `number` as answered although the consumer refused the frame. The source
+    /// is responsive, so the retry should not switch to another.
     fn mark_answered(&mut self, number: u64) {
         for request in &mut self.outstanding {
             request.is_answered |= number >= request.first && number < request.end;
@@ -523,7 +539,7 @@ impl GapRepair {
     /// The first requestable range that is neither in the window nor requested.
     fn next_unrequested(&self) -> Option<(u64, u64)> {
         let window_end = self.expected.saturating_add(self.config.window as u64);
-        // A full window that waits for its consumer misses nothing.
+        // Nothing to request if the window has no gaps and is only waiting for the consumer.
         if self.buffered > 0 && self.buffered as u64 >= self.known_end.min(window_end) - self.expected {
             return None;
         }

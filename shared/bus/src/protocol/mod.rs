@@ -1,5 +1,5 @@
-//! The protocol without I/O and without a clock: MoldUDP64 packets, publisher, receiver with gap repair, and the responder to
-//! repair requests. Sockets and the simulator drive it alike.
+//! The sans-I/O protocol layer: MoldUDP64 packets, the publisher, the receiver with gap recovery, and the
+//! retransmission responder. Time is an input, so real sockets and the simulator drive the same code.
 
 pub(crate) mod batch;
 pub(crate) mod buffers;

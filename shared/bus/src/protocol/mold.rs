@@ -1,4 +1,4 @@
-//! MoldUDP64 packets as Nasdaq specifies them. All numbers are big endian.
+//! MoldUDP64 packets as Nasdaq specifies them. All integers are big endian.
 //!
 //! ```text
 //!  downstream packet                          request packet
@@ -8,11 +8,16 @@
 //!  20  blocks: u16 length, then the bytes
 //! ```
 //!
-//! A message count of 0 is a heartbeat and 0xFFFF the end of the session. Both carry the next sequence
+//! A message count of 0 marks a heartbeat, and 0xFFFF the end of the session. Both carry the next sequence
 //! number.
 //!
-//! Two additions. Zeros may follow the last block, so that datagrams have equal lengths and the kernel takes many in one call. And a message that does not fit a datagram travels in fragments, a packet for each. Such a packet has the message's number
-//! and one block, whose length has its highest bit set. The block begins with the message's length and the fragment's offset, a u16 each.
+//! Lockstep extends the format in two ways:
+//!
+//! - Padding: zeros may follow the last block, because the kernel can send many datagrams in one call (GSO)
+//!   only if their lengths are equal.
+//! - Fragmentation: a message too long for a datagram is sent as one packet per fragment. Each packet has the
+//!   message's sequence number and a single block whose length has the top bit set. The block starts with the
+//!   message's length and the fragment's offset, each a u16.
 
 use crate::session::SESSION_LEN;
 use wire::MAX_MESSAGE_LEN;
@@ -29,7 +34,7 @@ pub(crate) const FRAGMENT_HEADER_LEN: usize = 4;
 pub const MAX_UDP_PAYLOAD: usize = 65_507;
 /// Message count of an end-of-session packet.
 pub const END_OF_SESSION: u16 = 0xFFFF;
-/// The most messages in one packet or request.
+/// The maximum number of messages in one packet or request.
 pub const MAX_COUNT: u16 = END_OF_SESSION - 1;
 
 /// Why a datagram is not a valid packet.
@@ -41,7 +46,7 @@ pub enum MoldError {
     /// Longer than any UDP datagram.
     #[error("{0} bytes are more than a UDP datagram holds")]
     TooLong(usize),
-    /// The packet ends before or within this block, counted from 0.
+    /// The packet ends before the block with this 0-based index is complete.
     #[error("the packet ends before its block {0} does")]
     Truncated(u16),
     /// A block is empty or longer than [`MAX_MESSAGE_LEN`].
@@ -61,7 +66,7 @@ pub enum MoldError {
     /// The sequence numbers of the blocks would exceed a u64.
     #[error("the sequence numbers from {0} on overflow")]
     SequenceOverflow(u64),
-    /// A request for no messages, or for the end of the session.
+    /// A retransmit request's count is 0 or the end-of-session marker.
     #[error("a request for {0} messages asks for nothing that can be sent")]
     RequestCount(u16),
 }
@@ -73,7 +78,7 @@ pub enum PacketKind {
     Blocks(u16),
     /// A part of one message: see [`Packet::fragment`].
     Fragment,
-    /// A heartbeat: the packet's sequence number is the next one.
+    /// A heartbeat, which carries the sequence number of the next message.
     Heartbeat,
     /// The end of the session: no further message will be published.
     EndOfSession,
@@ -104,7 +109,8 @@ impl<'a> Packet<'a> {
         Ok(packet)
     }
 
-    /// The same for a packet whose blocks this process has checked or written before.
+    /// Like [`Packet::parse`], but does not validate the blocks. Use it only for packets that this process
+    /// has already validated or written itself.
     pub(crate) fn parse_verified(bytes: &'a [u8]) -> Result<Self, MoldError> {
         let Header { session, sequence, count, body } = Header::parse(bytes)?;
         let kind = match count {
@@ -150,7 +156,7 @@ impl<'a> Packet<'a> {
         Blocks { rest: if matches!(self.kind, PacketKind::Fragment) { &[] } else { self.body } }
     }
 
-    /// The fragment, if the packet has one in the place of blocks.
+    /// Returns the fragment if this is a fragment packet.
     #[must_use]
     pub fn fragment(&self) -> Option<Fragment<'a>> {
         if self.kind == PacketKind::Fragment { Fragment::parse(self.body) } else { None }
@@ -162,7 +168,8 @@ pub(crate) fn peek(datagram: &[u8]) -> Option<(&[u8; SESSION_LEN], u64, u16)> {
     Header::parse(datagram).ok().map(|header| (header.session, header.sequence, header.count))
 }
 
-/// The bytes from the beginning of a datagram's first message on, if that begins in it. The rest of the datagram is not read.
+/// Returns the datagram's bytes from the start of its first message, without validating them. Returns `None`
+/// for a heartbeat or a continuation fragment.
 pub(crate) fn first_message(datagram: &[u8]) -> Option<&[u8]> {
     let body = datagram.get(HEADER_LEN..)?;
     match Fragment::parse(body).filter(|_| u16::from(body[0]) << 8 & FRAGMENT_FLAG != 0) {
@@ -176,7 +183,7 @@ pub(crate) fn first_message(datagram: &[u8]) -> Option<&[u8]> {
 pub struct Fragment<'a> {
     pub(crate) frame_len: usize,
     pub(crate) offset: usize,
-    /// Not empty, and within the frame.
+    /// The fragment's payload. It is never empty, and `offset + bytes.len() <= frame_len`.
     pub(crate) bytes: &'a [u8],
 }
 
@@ -196,7 +203,7 @@ impl<'a> Fragment<'a> {
 /// Iterator over the message blocks of a [`Packet`].
 #[derive(Clone, Debug)]
 pub struct Blocks<'a> {
-    /// The blocks end before the first one that is empty or not complete.
+    /// The unread bytes. Iteration stops at the first empty (padding) or truncated block.
     rest: &'a [u8],
 }
 
@@ -285,9 +292,10 @@ impl<'a> Header<'a> {
     }
 }
 
-/// Checks `count` blocks and returns the bytes behind them.
+/// Validates `count` blocks and returns the bytes after them.
 fn check_blocks(mut body: &[u8], count: u16) -> Result<&[u8], MoldError> {
-    // Each length tells where the next one is. If another core wrote the datagram, they would be loaded one after the other.
+    // Prefetch the body, because each block's offset depends on the previous length. If another core wrote
+    // the datagram, the cache misses would otherwise be serialised.
     memory::prefetch_bytes(body);
     for block in 0..count {
         let (len, rest) = body.split_first_chunk::<BLOCK_HEADER_LEN>().ok_or(MoldError::Truncated(block))?;

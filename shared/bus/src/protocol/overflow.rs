@@ -1,8 +1,9 @@
-//! Frames that a ring has overwritten during and after a burst. Receivers lose most of a burst, and request it at their own pace.
+//! Spill storage for frames evicted from a publisher's ring during and after a burst. Receivers drop most of
+//! a burst, so the frames must stay available while they catch up at their own pace.
 
 use std::collections::VecDeque;
 
-/// Frames of a chunk, which is allocated and freed as a whole.
+/// The number of frames per chunk. Memory is allocated and freed a chunk at a time.
 const CHUNK_FRAMES: usize = 4_096;
 
 /// Consecutive frames, end to end.
@@ -23,16 +24,16 @@ impl Chunk {
     }
 }
 
-/// The frames just before the oldest one of a ring. It has no memory while it is closed.
+/// Holds the frames that directly precede a ring's oldest frame. It allocates only while open.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Overflow {
-    /// All but the last one are full.
+    /// The stored frames, oldest first. Every chunk but the last is full.
     chunks: VecDeque<Chunk>,
     /// The number of the first frame, if there is one.
     first: u64,
-    /// The newest frames are kept, at least so many. 0: it is closed.
+    /// The minimum number of most recent frames to retain; 0 while closed.
     limit: u64,
-    /// Chunks that are no longer needed. Freeing all at once would stall the thread.
+    /// Chunks waiting to be freed incrementally. Freeing them all at once would stall the thread.
     dropped: Vec<Chunk>,
 }
 
@@ -42,7 +43,7 @@ impl Overflow {
         self.limit > 0
     }
 
-    /// Keeps at least so many frames from now on.
+    /// Opens the buffer, or raises its limit, so that it retains at least `frames` frames.
     pub(crate) fn open(&mut self, frames: u64) {
         self.limit = self.limit.max(frames);
     }
@@ -53,7 +54,7 @@ impl Overflow {
         self.dropped.extend(self.chunks.drain(..));
     }
 
-    /// Frees a part of the dropped frames.
+    /// Frees one discarded chunk, if any.
     pub(crate) fn free_some(&mut self) {
         self.dropped.pop();
     }
@@ -62,7 +63,7 @@ impl Overflow {
         (!self.chunks.is_empty()).then_some(self.first)
     }
 
-    /// Keeps the frame that follows the last one.
+    /// Appends a frame. `number` must directly follow the previous frame's.
     #[inline(never)]
     pub(crate) fn push(&mut self, number: u64, frame: &[u8]) {
         if self.chunks.is_empty() {
@@ -73,7 +74,7 @@ impl Overflow {
                 self.chunks.pop_front();
                 self.first += CHUNK_FRAMES as u64;
             }
-            // The frames of a burst are mostly of one kind.
+            // Size the chunk from this frame, since the frames in a burst are mostly of the same kind.
             let bytes = Vec::with_capacity(CHUNK_FRAMES * frame.len().min(wire::MAX_FRAME_LEN));
             self.chunks.push_back(Chunk { bytes, bounds: vec![0] });
         }
@@ -82,7 +83,7 @@ impl Overflow {
         chunk.bounds.push(u32::try_from(chunk.bytes.len()).expect("a frame has at most 64 KiB"));
     }
 
-    /// The chunk of a frame, and its place there.
+    /// Returns the index of a frame's chunk, and the frame's index within that chunk.
     fn place(&self, number: u64) -> Option<(usize, usize)> {
         let at = usize::try_from(number.checked_sub(self.first)?).ok()?;
         Some((at / CHUNK_FRAMES, at % CHUNK_FRAMES))

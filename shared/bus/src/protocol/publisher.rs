@@ -1,5 +1,9 @@
-//! The MoldUDP64 publisher without I/O: numbers frames, keeps the newest for repair, and packs them into
-//! datagrams.
+//! The sans-I/O MoldUDP64 publisher. It numbers frames, retains the newest in a ring for retransmission, and
+//! packs them into datagrams.
+//!
+//! The publisher never waits for receivers, so a slow one cannot stall the stream. Live frames take priority
+//! over retransmissions. When idle, it sends heartbeats with the next sequence number, so that receivers
+//! notice if the last frames were lost.
 
 use crate::batch::{
     BatchLimits, DEFAULT_MAX_DATAGRAM, DatagramBatch, Destination, MAX_BATCH_SEGMENTS, Transmit,
@@ -11,13 +15,15 @@ use crate::session::{SESSION_LEN, Session};
 use std::net::SocketAddr;
 use wire::Nanos;
 
-/// A cycle is a burst if it fills more than one of so many parts of the ring,
+/// A cycle counts as a burst only if it fills more than `1 / BURST_PARTS` of the ring.
 const BURST_PARTS: u64 = 8;
-/// and has more frames than an ordinary one or than the whole ring.
+/// A cycle of up to this many frames is not a burst, unless it overflows the whole ring.
 const ORDINARY_CYCLE: u64 = 1_024;
-/// The frames behind a burst are kept too, since a receiver that works through it takes none of them. They may fill so many rings.
+/// How many rings' worth of frames to retain after a burst. A receiver that is still recovering the burst
+/// drops those later frames, and will request them too.
 const RINGS_BEHIND_BURST: u64 = 8;
-/// Overwritten frames are kept for this time after the last burst, and after the last request for one of them.
+/// How long frames evicted from the ring are retained after the last burst, or after the last request for one
+/// of them.
 const KEEP_BURST_FOR: Nanos = Nanos(10 * Nanos::SECOND.0);
 
 /// Configuration of a publisher.
@@ -27,11 +33,12 @@ pub struct PublisherConfig {
     pub session: Session,
     /// The number of the first frame, 1 or more.
     pub first: u64,
-    /// Number of frames kept for repair. Each takes 256 bytes, a longer one its length in addition.
+    /// The number of frames retained for retransmission. Each slot takes 256 bytes; longer frames are
+    /// allocated in addition.
     pub ring: usize,
-    /// Fewer are kept if the longer ones would take more bytes than this.
+    /// The memory cap for frames longer than a slot. Exceeding it evicts the oldest frames early.
     pub max_long_bytes: usize,
-    /// Whether a burst is kept for repair beyond the ring. Set it for streams whose frames no other node can resend.
+    /// Whether to retain bursts that overflow the ring. Set it for streams that no other node can retransmit.
     pub keeps_bursts: bool,
     /// The longest datagram in bytes, 278 to 63,000.
     pub max_datagram: usize,
@@ -40,7 +47,8 @@ pub struct PublisherConfig {
 }
 
 impl PublisherConfig {
-    /// 65,536 frames (16 MiB) kept from number 1 on, datagrams of 1,472 bytes, a heartbeat after 10 ms of silence.
+    /// The defaults: start at frame 1, retain 65,536 frames (16 MiB), use 1,472-byte datagrams, and send a
+    /// heartbeat after 10 ms of silence.
     #[must_use]
     pub const fn new(session: Session) -> Self {
         Self {
@@ -64,10 +72,10 @@ pub struct PublisherStats {
     pub datagrams: u64,
     /// Heartbeats sent.
     pub heartbeats: u64,
-    /// Frames overwritten before they were sent once: more was published than the ring holds between two
-    /// polls.
+    /// Frames overwritten before their first transmission, because more than a full ring was published
+    /// between two polls.
     pub overrun: u64,
-    /// Repair requests and answers.
+    /// Retransmit requests and responses.
     pub repair: RepairStats,
 }
 
@@ -80,20 +88,20 @@ enum LastBatch {
 
 /// The publisher of one stream. Live traffic and repairs are both read from the ring.
 ///
-/// Equality compares future behaviour, so it ignores the counters.
+/// Equality ignores the statistics, which do not affect future behaviour.
 #[derive(Clone, Debug)]
 pub struct Publisher {
     session: [u8; SESSION_LEN],
     ring: FrameRing,
-    /// Frames below it were sent; `sent <= flushed <= ring.next()`.
+    /// The next frame to send. Invariant: `sent <= flushed <= ring.next_number()`.
     sent: u64,
-    /// Frames below it may be sent.
+    /// Frames below this number have been flushed and may be sent.
     flushed: u64,
-    /// Frames below it may lack their checksums.
+    /// Frames below this number may lack a checksum, because a muted publisher computes them lazily.
     unchecked_below: u64,
     /// Frames that were published since the last tick; `None` if bursts are not kept.
     in_cycle: Option<u64>,
-    /// Until when the ring keeps what it overwrites.
+    /// When to close the ring's overflow buffer and discard the retained burst.
     burst_kept_until: Nanos,
     muted: bool,
     ended: bool,
@@ -161,17 +169,19 @@ impl Publisher {
         number
     }
 
-    /// The frames of this cycle, if it is a burst.
+    /// The number of frames published in this cycle, if it is high enough to count as a burst.
     #[inline]
     fn burst_len(&self) -> Option<u64> {
         let slots = self.ring.slots() as u64;
         self.in_cycle.filter(|count| *count > (slots / BURST_PARTS).max(ORDINARY_CYCLE).min(slots))
     }
 
-    /// The same for a message that lacks its checksum. A muted publisher computes that only if the message is ever to be sent.
+    /// Like [`Publisher::publish`], but also computes the message's checksum. A muted publisher defers that
+    /// until the message has to be sent.
     #[inline]
     pub fn publish_with_checksum(&mut self, message: &mut [u8]) -> u64 {
-        // A request that is being answered may ask for this message too.
+        // Defer the checksum only if no retransmit request is queued, since a queued range could include this
+        // message.
         if self.muted && self.repairs.is_idle() {
             self.unchecked_below = self.unchecked_below.max(self.ring.next_number() + 1);
         } else {
@@ -184,12 +194,12 @@ impl Publisher {
         self.ring.change_each(from..until.min(self.unchecked_below), wire::prelude::seal);
     }
 
-    /// Closes the open datagram: every published frame may be sent.
+    /// Makes all published frames eligible for sending, even if the last datagram is not full.
     pub fn flush(&mut self) {
         self.flushed = self.ring.next_number();
     }
 
-    /// Starts a cycle: heartbeats fall due, and the repair budget is renewed.
+    /// Starts a duty cycle: checks whether a heartbeat is due and resets the retransmission budget.
     pub fn handle_tick(&mut self, now: Nanos) {
         self.now = now;
         if self.burst_len().is_some() {
@@ -203,7 +213,7 @@ impl Publisher {
         self.heartbeat_due = !self.muted && self.sent == self.ring.next_number() && now >= self.heartbeat_at;
     }
 
-    /// Handles a peer's repair request. The caller has checked the session.
+    /// Handles a peer's retransmit request. The caller has checked the session.
     pub fn handle_request(&mut self, peer: SocketAddr, first: u64, count: u16) {
         if count > 0 && count <= MAX_COUNT {
             if self.ring.overflow.get(first).is_some() {
@@ -226,7 +236,7 @@ impl Publisher {
         self.repairs.poll_transmit(|number| ring.get(number))
     }
 
-    /// Returns the last batch again from the next poll, since the socket had no room for it.
+    /// Makes the next `poll_transmit` return the same batch again. Call it when the send would have blocked.
     pub fn requeue(&mut self) {
         match self.last {
             LastBatch::Live => self.live.pending = true,
@@ -246,7 +256,8 @@ impl Publisher {
         self.ring.next_number() - self.sent
     }
 
-    /// When to call [`Publisher::handle_tick`] if nothing is published or requested before.
+    /// The time by which [`Publisher::handle_tick`] must be called, even if nothing is published or
+    /// requested.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
         if self.has_transmit() {
@@ -266,9 +277,9 @@ impl Publisher {
         self.heartbeat_at = self.now;
     }
 
-    /// Continues in another session with frame number `next`. Frames below it stay in the ring and are
-    /// repaired in the new session; numbers from it on are used again. A batch of the old session that was
-    /// not sent yet is dropped.
+    /// Starts a new MoldUDP64 session at sequence number `next`. Earlier frames stay in the ring and can be
+    /// retransmitted in the new session; numbers from `next` on are reused. Any unsent live batch from the
+    /// old session is dropped.
     pub fn begin_session(&mut self, session: Session, next: u64) {
         self.ring.restart_at(next);
         self.live.forget_fragments();
@@ -278,7 +289,7 @@ impl Publisher {
         self.heartbeat_at = self.now;
     }
 
-    /// Sends the frames from `number` on again, as far as the ring has them.
+    /// Resends all frames from `number` on that are still in the ring.
     pub fn resend_from(&mut self, number: u64) {
         self.sent = number.clamp(self.ring.oldest(), self.ring.next_number());
         self.add_checksums(self.sent, u64::MAX);
@@ -287,9 +298,9 @@ impl Publisher {
         self.live.forget_fragments();
     }
 
-    /// Mutes or unmutes the publisher. While muted, it numbers and keeps frames and answers repair requests,
-    /// but sends no live frames and no heartbeats. Unmuted, it continues with the next frame;
-    /// [`Publisher::resend_from`] sends earlier ones.
+    /// Mutes or unmutes the publisher. A muted publisher still numbers and retains frames and serves
+    /// retransmit requests, but sends no live frames or heartbeats. After unmuting it resumes with the next
+    /// new frame; use [`Publisher::resend_from`] for earlier ones.
     pub fn set_muted(&mut self, muted: bool) {
         self.muted = muted;
         if muted {
@@ -307,24 +318,25 @@ impl Publisher {
         self.muted
     }
 
-    /// Limits a batch to this many datagrams: 1 where the kernel cannot split batches.
+    /// Limits the number of datagrams per batch. Pass 1 if the kernel does not support GSO.
     pub fn set_max_segments(&mut self, max_segments: usize) {
         self.limits.max_segments = max_segments.clamp(1, MAX_BATCH_SEGMENTS);
         self.repairs.set_max_segments(max_segments);
     }
 
-    /// Sets whether full datagrams are padded to equal lengths, so that one batch takes many. Earlier releases cannot read them.
+    /// Sets whether nearly full datagrams are padded to equal length, so that more fit in one GSO batch.
+    /// Earlier releases cannot read padded datagrams.
     pub fn set_padding(&mut self, pads: bool) {
         self.limits.pads = pads;
     }
 
-    /// The session as it stands in the packets.
+    /// The MoldUDP64 session name in its wire encoding.
     #[must_use]
     pub const fn session(&self) -> &[u8; SESSION_LEN] {
         &self.session
     }
 
-    /// The frames kept for repair.
+    /// The frames kept for retransmission.
     #[must_use]
     pub const fn ring(&self) -> &FrameRing {
         &self.ring
@@ -335,7 +347,7 @@ impl Publisher {
         self.ring.release_below(number);
     }
 
-    /// The number that the next frame will get.
+    /// The sequence number that the next frame will get.
     #[must_use]
     pub const fn next_number(&self) -> u64 {
         self.ring.next_number()
@@ -372,7 +384,7 @@ impl Publisher {
         true
     }
 
-    /// Everything that determines future behaviour.
+    /// The state that `Eq` and `Hash` compare: everything that affects future behaviour.
     fn identity(&self) -> impl Eq + std::hash::Hash + '_ {
         let position = (self.session, &self.ring, self.sent, self.flushed, self.unchecked_below);
         let flags = (self.muted, self.ended, self.heartbeat_due, self.last);

@@ -1,4 +1,7 @@
-//! The MoldUDP64 receiver without I/O: parses datagrams, ignores other sessions, and repairs gaps.
+//! The sans-I/O MoldUDP64 receiver. It validates datagrams, filters out other sessions, and passes frames to
+//! [`GapRepair`] for in-order, exactly-once delivery.
+//!
+//! A corrupt packet is treated as lost, so ordinary retransmission recovers it.
 
 use crate::frame_batch::{FrameBatch, TakeBatch, singly};
 use crate::gap::{Delivery, GapConfig, GapRepair, GapStats};
@@ -40,21 +43,21 @@ pub struct ReceiverStats {
 
 /// The receiver of one stream.
 ///
-/// Equality compares future behaviour, so it ignores the counters.
+/// Equality ignores the statistics, which do not affect future behaviour.
 #[derive(Clone, Debug)]
 pub struct Receiver {
     session: [u8; SESSION_LEN],
     gap: GapRepair,
     session_end: Option<u64>,
     last_received: Option<Nanos>,
-    /// The next number according to the last packet.
+    /// The sender's next sequence number, according to the most recent packet.
     announced_next: Option<u64>,
     is_damaged: Option<fn(&[u8]) -> bool>,
     stats: ReceiverStats,
 }
 
 impl Receiver {
-    /// A receiver that has every frame of the session below `expected`.
+    /// Creates a receiver that starts delivering `session` at frame `expected`.
     #[must_use]
     pub fn new(session: Session, expected: u64, config: GapConfig) -> Self {
         Self {
@@ -68,8 +71,8 @@ impl Receiver {
         }
     }
 
-    /// Drops every packet with a frame for which this function returns true. The packet counts as malformed,
-    /// and its frames are requested again. Without a check, UDP's checksum is trusted.
+    /// Installs a corruption check. If `is_damaged` returns true for any frame, its whole packet is dropped
+    /// as malformed and requested again. Without a check, the receiver trusts the UDP checksum.
     pub fn set_damage_check(&mut self, is_damaged: fn(&[u8]) -> bool) {
         self.is_damaged = Some(is_damaged);
     }
@@ -84,14 +87,16 @@ impl Receiver {
         self.handle_shared(now, (bytes, &Verdict::default()), &mut |batch| batch.take_each(&mut *deliver))
     }
 
-    /// The same in batches, for a datagram that other receivers of this process get too.
+    /// Like [`Receiver::handle_datagram`], but delivers frames in batches, and shares validation results with
+    /// this process's other receivers through `verdict`.
     pub fn handle_shared(
         &mut self,
         now: Nanos,
         (bytes, verdict): (&[u8], &Verdict),
         take: TakeBatch<'_>,
     ) -> DatagramKind {
-        // Two engines send each event, and a leader receives its own frames. Bytes that are not needed are not even read.
+        // Discard foreign and duplicate packets by their header alone. Duplicates are common: two engines
+        // publish each event, and a leader receives its own frames.
         match mold::peek(bytes) {
             Some((session, ..)) if session != &self.session => {
                 self.stats.foreign += 1;
@@ -112,7 +117,8 @@ impl Receiver {
                 .ok()
                 .is_none_or(|packet| is_damaged.is_some_and(|check| packet.blocks().any(check)))
         };
-        // What a receiver without the check has found says nothing to the others.
+        // Use the shared verdict only if this receiver has a corruption check. Otherwise it could mark a
+        // corrupt datagram as valid for the other receivers.
         let is_unusable = if is_damaged.is_some() { verdict.is_damaged(is_unusable) } else { is_unusable() };
         let Some(packet) = Packet::parse_verified(bytes).ok().filter(|_| !is_unusable) else {
             self.stats.malformed += 1;
@@ -160,8 +166,8 @@ impl Receiver {
         self.gap.drain(now, deliver)
     }
 
-    /// The next request packet, and the attempt that selects its destination
-    /// ([`crate::gap::GapRequest::attempt`]).
+    /// Returns the next retransmit request packet, and the attempt counter that selects its destination (see
+    /// [`crate::gap::GapRequest::attempt`]).
     pub fn poll_request(&mut self, now: Nanos) -> Option<([u8; HEADER_LEN], u32)> {
         let request = self.gap.poll_request(now)?;
         let packet = RequestPacket { session: self.session, first: request.first, count: request.count };
@@ -188,13 +194,13 @@ impl Receiver {
         self.gap.next_deadline()
     }
 
-    /// The next number to deliver.
+    /// The sequence number of the next frame to deliver.
     #[must_use]
     pub const fn expected(&self) -> u64 {
         self.gap.expected()
     }
 
-    /// Number of frames that are known to exist and not delivered.
+    /// The number of frames that are known to exist but have not been delivered yet.
     #[must_use]
     pub const fn lag(&self) -> u64 {
         self.gap.lag()
@@ -206,20 +212,21 @@ impl Receiver {
         self.session_end
     }
 
-    /// Time of the last packet of the session, be it live, a heartbeat or a repair.
+    /// When the session's latest packet arrived, including heartbeats and retransmissions.
     #[must_use]
     pub const fn last_received(&self) -> Option<Nanos> {
         self.last_received
     }
 
-    /// The next number according to the last packet of the session. If it is below the number that this
-    /// receiver began at, the publisher has another history, or an old packet was delayed.
+    /// The sender's next sequence number, according to the session's most recent packet. A value below this
+    /// receiver's starting number means that the publisher's history differs, or that an old packet was
+    /// delayed.
     #[must_use]
     pub const fn announced_next(&self) -> Option<u64> {
         self.announced_next
     }
 
-    /// The session as it stands in the packets.
+    /// The MoldUDP64 session name in its wire encoding.
     #[must_use]
     pub const fn session(&self) -> &[u8; SESSION_LEN] {
         &self.session

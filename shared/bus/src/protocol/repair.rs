@@ -1,5 +1,7 @@
-//! Answers repair requests, from a publisher's ring or from any other source of frames by number, such as a
-//! log.
+//! Serves retransmit requests from a publisher's ring, a log, or any other store indexed by sequence number.
+//!
+//! The queue, each response and the work per cycle are all bounded, so lagging receivers cannot starve live
+//! traffic. Dropping or truncating a response is safe because receivers retry.
 
 use crate::batch::{
     BatchLimits, DEFAULT_MAX_DATAGRAM, DatagramBatch, Destination, MAX_BATCH_SEGMENTS, Transmit,
@@ -11,17 +13,19 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use wire::MAX_FRAME_LEN;
 
-/// The most datagrams sent in answer to one request.
+/// The maximum number of datagrams sent in response to one request.
 pub const MAX_DATAGRAMS_PER_REPAIR: usize = 64;
-/// The most repair datagrams in one duty cycle, so that a burst of requests cannot starve live traffic.
+/// The maximum number of repair datagrams in one duty cycle, so that a burst of requests cannot starve live
+/// traffic.
 pub const MAX_REPAIR_DATAGRAMS_PER_CYCLE: usize = 128;
-/// The most requests that are queued. Further ones are dropped; their receivers ask again.
+/// The maximum number of requests that are queued. Further ones are dropped; their receivers ask again.
 pub const MAX_QUEUED_REQUESTS: usize = 64;
 
 const LONGEST_FRAMES_PER_DATAGRAM: usize =
     (DEFAULT_MAX_DATAGRAM - HEADER_LEN) / (BLOCK_HEADER_LEN + MAX_FRAME_LEN);
 const _: () = assert!(DEFAULT_MAX_REQUEST as usize <= MAX_DATAGRAMS_PER_REPAIR * LONGEST_FRAMES_PER_DATAGRAM);
-// So every answer completes at least one frame.
+// A response must have space for all fragments of the longest frame, so that it always completes at least one
+// frame.
 const _: () = assert!(crate::batch::MAX_FRAGMENTS <= MAX_DATAGRAMS_PER_REPAIR);
 const _: () = assert!(MAX_DATAGRAMS_PER_REPAIR <= MAX_REPAIR_DATAGRAMS_PER_CYCLE);
 
@@ -48,12 +52,12 @@ struct PendingAnswer {
     datagrams_left: usize,
 }
 
-/// The repair responder without I/O. The caller checks that `lookup` serves the requested session; the answer
-/// is sent in that session.
+/// Serves retransmit requests without doing I/O. Responses use the session named in the request, so the
+/// caller must check that `lookup` serves that session.
 ///
-/// In each cycle call [`RepairResponder::handle_request`] for each request received,
-/// [`RepairResponder::begin_cycle`], then [`RepairResponder::poll_transmit`] until `None`. Run another cycle
-/// while [`RepairResponder::is_idle`] is false.
+/// In each cycle, call [`RepairResponder::handle_request`] for each request received, then
+/// [`RepairResponder::begin_cycle`], then [`RepairResponder::poll_transmit`] until it returns `None`. Keep
+/// cycling until [`RepairResponder::is_idle`] is true.
 #[derive(Clone, Debug)]
 pub struct RepairResponder {
     limits: BatchLimits,
@@ -82,8 +86,8 @@ impl RepairResponder {
         }
     }
 
-    /// Queues a request. It is ignored if a queued request of the same peer covers it: the peer has asked
-    /// again.
+    /// Queues a request. It is ignored as a retry if a queued request from the same peer already covers its
+    /// range.
     pub fn handle_request(&mut self, peer: SocketAddr, request: &RequestPacket) {
         self.stats.requests += 1;
         let end = request.first.saturating_add(u64::from(request.count));
@@ -133,7 +137,7 @@ impl RepairResponder {
         self.batch_to.map(|peer| self.batch.transmit(Destination::Peer(peer)))
     }
 
-    /// Returns the last batch again from the next poll, since the socket had no room for it.
+    /// Makes the next `poll_transmit` return the same batch again. Call it when the send would have blocked.
     pub fn requeue(&mut self) {
         self.batch.pending = true;
     }
@@ -187,7 +191,8 @@ impl std::hash::Hash for RepairResponder {
 }
 
 impl RepairResponder {
-    /// Everything that determines future behaviour. The counters do not.
+    /// The state that `Eq` and `Hash` compare: everything that affects future behaviour, which excludes the
+    /// statistics.
     fn identity(&self) -> (BatchLimits, &VecDeque<PendingAnswer>, &DatagramBatch, Option<SocketAddr>, usize) {
         (self.limits, &self.queue, &self.batch, self.batch_to.filter(|_| self.batch.pending), self.budget)
     }

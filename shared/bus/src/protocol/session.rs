@@ -21,7 +21,7 @@ pub enum SessionError {
     /// The cluster tag has a character other than `A-Z` and `0-9`.
     #[error("the cluster tag {0:?} must be three of A-Z and 0-9")]
     Tag([u8; 3]),
-    /// The fourth byte names no stream.
+    /// The fourth byte is not a known stream letter.
     #[error("byte {0:#04x} names no stream: expected one of S, E, C, T, H, M, D")]
     Stream(u8),
     /// A byte of the number is not a base-36 digit.
@@ -49,7 +49,7 @@ pub enum StreamKind {
     Commands = b'C',
     /// Status messages of the nodes.
     Status = b'T',
-    /// A logger's log at the time when it promised an epoch, for the sequencer of that epoch; the session
+    /// A logger's log as of its promise (vote) for an epoch, served to that epoch's sequencer. The session
     /// number is the epoch.
     History = b'H',
     /// Market data, order by order. The publisher chooses the session number.

@@ -1,8 +1,9 @@
-//! The results of checking a datagram, which all nodes of a process share.
+//! Caches a datagram's validation results, so that nodes sharing a process do not repeat the checks.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// What is known of a datagram. It travels with the bytes: the first reader that needs to know something checks it, and no other.
+/// The lazily computed validation results stored with a datagram. The first reader that needs a check runs
+/// it; later readers reuse the result.
 #[derive(Debug, Default)]
 pub struct Verdict {
     is_damaged: Finding,
@@ -18,7 +19,7 @@ impl Finding {
     const YES: u8 = 2;
 
     fn get_or(&self, check: impl FnOnce() -> bool) -> bool {
-        // Two threads that check at once find the same.
+        // The race is benign: two threads that run the check concurrently store the same result.
         match self.0.load(Ordering::Relaxed) {
             Self::UNKNOWN => {
                 let found = check();
@@ -31,7 +32,7 @@ impl Finding {
 }
 
 impl Verdict {
-    /// For a packet that this process has written, with its checksums.
+    /// A verdict that skips the corruption check, for packets that this process built and checksummed itself.
     pub(crate) const fn intact() -> Self {
         Self {
             is_damaged: Finding(AtomicU8::new(Finding::NO)),
@@ -44,7 +45,8 @@ impl Verdict {
         self.is_damaged.get_or(check)
     }
 
-    /// Whether each of its frames follows the one before. `check` is called if that is not known yet.
+    /// Whether the datagram's frames form an unbroken hash chain. Calls `check` only if the result is not
+    /// cached.
     pub(crate) fn is_chained(&self, check: impl FnOnce() -> bool) -> bool {
         self.is_chained.get_or(check)
     }

@@ -1,4 +1,4 @@
-//! Datagrams that have arrived together, in memory that all their readers in a process borrow.
+//! Pooled, reference-counted batches of datagrams, which all readers in a process share without copying.
 
 use crate::transport::ShowShared;
 use crate::verdict::Verdict;
@@ -6,10 +6,11 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-/// The most batches that a writer follows until their readers have released them. It leaves earlier ones to the allocator.
+/// The maximum number of in-use batches that a pool tracks for reuse. Older ones are simply freed when their
+/// last reader drops them.
 const MAX_LENT: usize = 256;
-/// The most released batches that it keeps, and the bytes of memory for each. Some may have more while others have less: a reader
-/// that is behind fills large ones, and has the least time to allocate them again.
+/// The maximum number of spare batches, and the average memory allowed for each. Individual batches may be
+/// larger, because a lagging reader fills large ones and can least afford to reallocate them.
 const MAX_SPARE: usize = 64;
 const MAX_SPARE_BYTES: usize = 128 << 10;
 
@@ -17,7 +18,7 @@ const MAX_SPARE_BYTES: usize = 128 << 10;
 #[derive(Debug, Default)]
 pub(crate) struct Datagrams {
     bytes: Vec<u8>,
-    /// Sender, length and verdict of each.
+    /// The sender, length and cached validation results of each datagram.
     entries: Vec<(SocketAddr, usize, Verdict)>,
 }
 
@@ -27,12 +28,12 @@ impl Datagrams {
         self.entries.push((from, datagram.len(), verdict));
     }
 
-    /// Its size in bytes.
+    /// The batch's size in bytes, including bookkeeping.
     pub(crate) fn size(&self) -> usize {
         self.bytes.len() + size_of::<Self>() + size_of_val(&self.entries[..])
     }
 
-    /// Passes on each datagram, and returns their number.
+    /// Calls `show` for each datagram and returns the count.
     pub(crate) fn show(&self, show: ShowShared<'_>) -> usize {
         let mut bytes = &self.bytes[..];
         for (from, length, verdict) in &self.entries {
@@ -44,17 +45,17 @@ impl Datagrams {
     }
 }
 
-/// The batches of one writer. The memory of one is used again when all readers have released it.
+/// One writer's pool of batches. A batch is recycled once all readers have dropped it.
 #[derive(Debug, Default)]
 pub(crate) struct DatagramPool {
-    /// The oldest first.
+    /// Batches that readers may still hold, oldest first.
     lent: VecDeque<Arc<Datagrams>>,
-    /// The last one is the most likely to be in the caches.
+    /// Free batches, reused LIFO because the most recent is likeliest to be in the CPU cache.
     spare: Vec<Arc<Datagrams>>,
 }
 
 impl DatagramPool {
-    /// A batch with what `fill` writes.
+    /// Takes an empty batch from the pool, fills it with `fill` and returns it.
     pub(crate) fn write(&mut self, fill: impl FnOnce(&mut Datagrams)) -> &Arc<Datagrams> {
         let is_released = |batch: &Arc<Datagrams>| Arc::strong_count(batch) == 1;
         while self.lent.len() == MAX_LENT || self.lent.front().is_some_and(is_released) {

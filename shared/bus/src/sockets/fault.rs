@@ -13,7 +13,7 @@ pub struct Faults {
     pub duplicate_per_mille: u32,
     /// Datagrams held back until the next one was received, per thousand.
     pub reorder_per_mille: u32,
-    /// The same seed selects the same datagrams.
+    /// The random seed. The same seed injects faults into the same datagrams.
     pub seed: u64,
 }
 
@@ -40,7 +40,8 @@ impl FaultInjector {
         Self { faults, random: SmallRng::seed_from_u64(faults.seed), held: None }
     }
 
-    /// Passes a datagram on zero, one or two times, and then the one that was held back before it.
+    /// Drops, delays, duplicates or simply forwards a datagram. A delayed datagram is released after the next
+    /// one that is forwarded.
     pub fn pass(&mut self, from: SocketAddr, bytes: &[u8], to: &mut impl FnMut(SocketAddr, &[u8])) {
         if self.happens(self.faults.drop_per_mille) {
             return;

@@ -1,7 +1,9 @@
-//! One socket of the kernel for all members of a group in a process.
+//! Shares one kernel socket among all of a process's members of a group, so that each datagram is read and
+//! authenticated once.
 //!
-//! Each member has a descriptor of its own for that socket, so each decides by itself whether datagrams wake its thread. The member that
-//! reads first verifies the seals, and puts the batch into the mailboxes of all. A member that is slow only fills its own mailbox.
+//! Each member holds its own duplicate of the descriptor, so it can choose whether datagrams wake its thread.
+//! Whichever member reads first authenticates the batch and puts it in every member's mailbox. A slow member
+//! only fills its own mailbox.
 
 use crate::datagrams::DatagramPool;
 use crate::in_process::{Mailbox, lock};
@@ -16,7 +18,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 static GROUPS: Mutex<Vec<Weak<Group>>> = Mutex::new(Vec::new());
 
-/// A group that this process has joined. It leaves it with the last member.
+/// A group that this process has joined. The process leaves the group when the last `Membership` is dropped.
 #[derive(Debug)]
 struct Group {
     address: SocketAddrV4,
@@ -25,7 +27,8 @@ struct Group {
     reading: Mutex<Reading>,
 }
 
-/// Locked from a read until its batch is in all mailboxes, so that each member gets the batches in their order.
+/// The group's shared read state. Its lock is held from the read until the batch is in every mailbox, so all
+/// members see batches in order.
 #[derive(Debug)]
 struct Reading {
     reader: KernelReader,
@@ -35,12 +38,13 @@ struct Reading {
     drained_in: Option<Cycle>,
 }
 
-/// A socket's share of a group.
+/// One member's handle on the group's shared kernel socket.
 #[derive(Debug)]
 pub(crate) struct Membership(Arc<Group>);
 
 impl Membership {
-    /// Joins the group, unless this process has. Returns another descriptor of its socket.
+    /// Joins the group, reusing this process's socket for it if one exists. Returns a duplicate of the
+    /// socket's descriptor.
     pub(crate) fn join(
         address: SocketAddrV4,
         options: &SocketOptions,
@@ -74,12 +78,13 @@ impl Membership {
         (self.0.address, self.0.opened.receive_buffer)
     }
 
-    /// Puts what is read from now on into this mailbox too, until it is closed.
+    /// Registers `mailbox` to receive every future batch, until the mailbox is closed.
     pub(crate) fn deliver_to(&self, mailbox: &Arc<Mailbox>) {
         lock(&self.0.reading).mailboxes.push(Arc::clone(mailbox));
     }
 
-    /// Reads one batch into the mailboxes of all members, unless another member has read everything in this cycle.
+    /// Reads one batch into the mailboxes of all members, unless another member has read everything in this
+    /// cycle.
     pub(crate) fn read(
         &self,
         socket: (&UdpSocket, &UdpSocketState),
@@ -91,7 +96,8 @@ impl Membership {
             return read;
         }
         mailboxes.retain(|mailbox| mailbox.is_open());
-        // Members that datagrams wake learn of this read through their mailboxes, and need no system call of their own.
+        // Mark the descriptors of all members with wake-ups enabled as drained. Their mailboxes notify them
+        // of this batch, so they can skip their own system call.
         let woken =
             || mailboxes.iter().map(|mailbox| mailbox.descriptor).filter(|it| readiness::wakes_reader(*it));
         woken().for_each(readiness::mark_drained);

@@ -1,4 +1,4 @@
-//! What carries a stream's group: UDP multicast or Aeron. Unicast traffic is UDP with either.
+//! Selects UDP multicast or Aeron for a stream's group traffic. Point-to-point traffic always uses UDP.
 
 #[cfg(feature = "aeron")]
 use crate::aeron;
@@ -17,7 +17,7 @@ use wire::{Nanos, Rules};
 /// Length of Aeron's message header, and alignment of its frames, in bytes.
 const AERON_FRAME_ALIGNMENT: usize = 32;
 
-/// What carries a group.
+/// The transport for a group's traffic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum GroupTransport {
     /// UDP: multicast, or unicast if the socket's options say so.
@@ -40,7 +40,7 @@ pub struct AeronOptions {
 }
 
 impl GroupTransport {
-    /// The longest packet that fits a datagram of this length.
+    /// The longest MoldUDP64 packet that fits in `max_datagram` bytes after the transport's own overhead.
     #[must_use]
     pub const fn longest_packet(&self, max_datagram: usize) -> usize {
         match self {
@@ -64,7 +64,7 @@ pub enum GroupSocket {
     AeronSubscriber(aeron::AeronSubscriber),
 }
 
-/// Calls the same method of each kind of socket.
+/// Forwards a call to whichever socket variant is active.
 macro_rules! each {
     ($line:expr, $socket:ident => $call:expr) => {
         match $line {
@@ -78,7 +78,7 @@ macro_rules! each {
 }
 
 impl GroupSocket {
-    /// Opens a socket that publishes to this group and receives repair requests at `bind`.
+    /// Opens a socket that publishes to this group and receives retransmit requests at `bind`.
     pub(crate) fn open_publisher(
         transport: &GroupTransport,
         group: SocketAddrV4,
@@ -125,7 +125,7 @@ impl GroupSocket {
         each!(self, socket => socket.local_addr())
     }
 
-    /// The most datagrams in one batch.
+    /// The maximum number of datagrams in one batch.
     #[must_use]
     pub fn max_segments(&self) -> usize {
         each!(self, socket => socket.max_segments())

@@ -1,17 +1,18 @@
-//! Datagrams between sockets of one process, which do not pass through the kernel.
+//! Delivers datagrams between sockets in the same process, bypassing the kernel.
 //!
-//! A process that runs several nodes calls [`enable`] before it opens their sockets. Each socket then has a mailbox
-//! under its address or its group. A datagram to an address of this process goes into its mailbox only. One to a
-//! group goes into the mailboxes of the group's members in this process, and through the kernel if there may be
-//! members elsewhere. The kernel would return it to this process too, so the sockets filter it out.
+//! A process that runs several nodes calls [`enable`] before opening their sockets. Each socket then gets a
+//! mailbox, registered under its address or group. A datagram for a local address goes only to that mailbox.
+//! A datagram for a group goes to the local members' mailboxes, and also through the kernel if there may be
+//! remote members. A socket filter drops the copy that the kernel loops back.
 //!
-//! Other processes of the host can be reached through [`shared_memory`](crate::shared_memory). What comes from there goes into the
-//! same mailboxes.
+//! Datagrams that other processes send through [`shared_memory`](crate::shared_memory) arrive in the same
+//! mailboxes.
 //!
-//! A mailbox holds no copy: all members of a group borrow the same bytes, also those from the kernel (`group_members`).
+//! Mailboxes hold references, so all members of a group share one copy of the bytes. That includes datagrams
+//! read from the kernel (`group_members`).
 //!
-//! The protocols see no difference. A full mailbox drops datagrams, as the buffer of a socket does, and the streams
-//! repair them.
+//! The protocols above see ordinary UDP semantics: a full mailbox drops datagrams like a full socket buffer,
+//! and streams recover them by retransmission.
 
 use crate::datagrams::{DatagramPool, Datagrams};
 use crate::readiness::{self, Wakeups};
@@ -26,22 +27,23 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-/// The most bytes that wait in a mailbox. A reader that is so far behind requests the rest again.
+/// A mailbox's capacity in bytes. Further datagrams are dropped, and the reader must request their
+/// retransmission.
 const MAX_MAILBOX_BYTES: usize = 16 << 20;
-/// Destinations that a sender remembers.
+/// A sender clears its route cache when it grows beyond this many destinations.
 const MAX_ROUTES: usize = 16;
-/// No place in shared memory.
+/// The sentinel index for a thread or socket that has no slot in shared memory.
 const NOT_SHARED: usize = usize::MAX;
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
-/// Counts the changes of the registry. Senders find their destinations again after one.
+/// The registry's generation counter. Incrementing it invalidates senders' cached routes.
 static CHANGES: AtomicU64 = AtomicU64::new(1);
 static REGISTRY: Mutex<Registry> = Mutex::new(Registry { members: Vec::new(), internal: Vec::new() });
 
 #[derive(Debug)]
 struct Registry {
     members: Vec<Member>,
-    /// Groups without senders and members outside of this process.
+    /// Groups whose senders and members are all in this process.
     internal: Vec<SocketAddrV4>,
 }
 
@@ -61,8 +63,8 @@ impl Member {
     }
 }
 
-/// Sockets that are opened from now on exchange datagrams without the kernel. The kernel carries nothing for
-/// the `internal` groups: all their senders and members are in this process.
+/// Enables in-process delivery for sockets opened from now on. `internal` lists the groups whose senders and
+/// members are all in this process; their traffic never goes through the kernel.
 pub fn enable(internal: &[SocketAddrV4]) {
     lock(&REGISTRY).internal = internal.to_vec();
     IS_ENABLED.store(true, Ordering::Release);
@@ -75,16 +77,16 @@ pub(crate) fn is_enabled() -> bool {
 }
 
 pub(crate) fn lock<T>(cell: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No code of a node runs under these locks, and each change is one step.
+    // Poisoning is safe to ignore: no node code runs under these locks, and each update is a single step.
     cell.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Has the senders of this process find their destinations again.
+/// Invalidates the cached routes of every sender in this process.
 pub(crate) fn count_change() {
     CHANGES.fetch_add(1, Ordering::Release);
 }
 
-/// The number of changes that senders and readers have to follow.
+/// The registry's current generation. Senders and readers refresh their caches when it changes.
 pub(crate) fn changes() -> u64 {
     CHANGES.load(Ordering::Acquire)
 }
@@ -99,9 +101,9 @@ pub(crate) fn mailboxes_of(reader: &Arc<Reader>) -> Vec<(SocketAddrV4, Arc<Mailb
     open.filter(|(_, mailbox)| is_own(mailbox)).collect()
 }
 
-/// A thread that reads sockets, as their senders in the same process see it.
+/// A handle with which in-process senders wake a thread that reads sockets.
 pub struct Reader {
-    /// Its place in shared memory.
+    /// The thread's slot in shared memory, or `NOT_SHARED`.
     slot: AtomicUsize,
     is_asleep: AtomicBool,
     /// Datagrams have arrived since the thread began to read its sockets.
@@ -116,7 +118,7 @@ impl fmt::Debug for Reader {
 }
 
 impl Reader {
-    /// A thread that `wake` wakes.
+    /// Creates a handle that calls `wake` to wake the thread.
     pub fn new(wake: impl Fn() + Send + Sync + 'static) -> Self {
         Self {
             slot: AtomicUsize::new(NOT_SHARED),
@@ -126,19 +128,20 @@ impl Reader {
         }
     }
 
-    /// Sets its place in shared memory.
+    /// Records the thread's slot in shared memory.
     pub(crate) fn set_slot(&self, slot: Option<usize>) {
         self.slot.store(slot.unwrap_or(NOT_SHARED), Ordering::Relaxed);
     }
 
-    /// Called by the thread before it reads all its sockets, which includes what has arrived until now.
+    /// Call this before reading all of the thread's sockets. It clears the pending-mail flag, since those
+    /// reads cover everything delivered so far.
     pub fn begin_cycle(&self) {
         readiness::begin_cycle();
         self.has_mail.swap(false, Ordering::SeqCst);
     }
 
-    /// Called by the thread before it sleeps. False if datagrams have arrived since the last call, or since the last
-    /// [`Reader::begin_cycle`]: then it must read its sockets again.
+    /// Call this before the thread sleeps. Returns `false` if datagrams have arrived since the previous call
+    /// or [`Reader::begin_cycle`], in which case the thread must read its sockets again instead.
     pub fn may_sleep(&self) -> bool {
         self.is_asleep.store(true, Ordering::SeqCst);
         if self.has_mail.swap(false, Ordering::SeqCst) {
@@ -148,7 +151,7 @@ impl Reader {
         true
     }
 
-    /// Called by the thread when it goes on.
+    /// Call this when the thread resumes after sleeping.
     pub fn awake(&self) {
         self.is_asleep.store(false, Ordering::Relaxed);
     }
@@ -161,7 +164,7 @@ impl Reader {
     }
 }
 
-/// Wakes this thread when a datagram arrives at one of these descriptors.
+/// Registers `reader` as the thread to wake when a datagram arrives for any of `descriptors`.
 pub fn set_reader(descriptors: &[RawFd], reader: Option<&Arc<Reader>>) {
     for member in &lock(&REGISTRY).members {
         if let Some(mailbox) = member.open_mailbox()
@@ -177,28 +180,30 @@ pub fn set_reader(descriptors: &[RawFd], reader: Option<&Arc<Reader>>) {
 #[derive(Debug, Default)]
 struct Content {
     batches: Vec<Arc<Datagrams>>,
-    /// Their size in bytes.
+    /// The total size of `batches`, in bytes.
     size: usize,
     reader: Option<Arc<Reader>>,
-    /// The group to which the socket sends a stream at present.
+    /// The group to which the socket currently publishes a stream, if any.
     published_group: Option<SocketAddr>,
 }
 
-/// The datagrams that other sockets of this process have sent to one.
+/// A socket's in-process receive queue.
 #[derive(Debug)]
 pub(crate) struct Mailbox {
     pub(crate) descriptor: RawFd,
     content: Mutex<Content>,
-    /// Whether the reader is to look into it.
+    /// Whether the next read should check this mailbox.
     is_readable: AtomicBool,
-    /// Its socket is closed. Senders may still hold the mailbox, and must not find it for each other.
+    /// Whether the socket is closed. Cached routes can keep the mailbox alive, so new lookups must check this
+    /// flag and skip it.
     is_closed: AtomicBool,
-    /// The socket's place in shared memory.
+    /// The socket's slot in shared memory, or `NOT_SHARED`.
     shared_at: AtomicUsize,
 }
 
 impl Mailbox {
-    /// Puts datagrams in, and wakes the reader if it is to read them at once. Returns whether it is.
+    /// Enqueues a batch, or drops it if the mailbox is full. Wakes the reader and returns `true` if the batch
+    /// was queued and wake-ups are enabled.
     pub(crate) fn deliver(&self, batch: &Arc<Datagrams>) -> bool {
         let mut content = lock(&self.content);
         let Content { batches, size, reader, .. } = &mut *content;
@@ -217,7 +222,8 @@ impl Mailbox {
         wakes
     }
 
-    /// Publishes to other processes of the host which thread reads the socket; `None` if none does.
+    /// Advertises in shared memory which thread reads this socket, so that other processes can reach it.
+    /// `None` withdraws the entry.
     fn share(&self, address: SocketAddrV4, reader: Option<usize>) {
         let wakes = readiness::wakes_reader(self.descriptor);
         let at = reader.filter(|slot| *slot != NOT_SHARED);
@@ -236,7 +242,7 @@ impl Mailbox {
         }
     }
 
-    /// Makes the next read look into it.
+    /// Makes the next read check this mailbox.
     pub(crate) fn schedule_read(&self) {
         self.is_readable.store(true, Ordering::Release);
     }
@@ -250,20 +256,23 @@ impl Mailbox {
     }
 }
 
-/// A socket's own mailbox, and what it knows of those of others.
+/// A socket's in-process endpoint: its own mailbox and its cached routes to other sockets.
 #[derive(Debug)]
 pub(crate) struct Delivery {
     mailbox: Arc<Mailbox>,
-    /// The batches that are read, whose list takes the next ones.
+    /// A scratch vector that is swapped with the mailbox's queue on each read, so that both allocations are
+    /// reused.
     read: Vec<Arc<Datagrams>>,
-    /// What it has sent to other sockets of this process.
+    /// The buffer pool for datagrams sent to other sockets in this process.
     sent: DatagramPool,
     address: SocketAddrV4,
-    /// Whether nothing comes through the kernel: all senders to its group are in this process.
+    /// Whether all senders to this socket's group are in this process, so that nothing arrives through the
+    /// kernel.
     is_internal: bool,
     changes: u64,
     routes: Vec<(SocketAddr, Route)>,
-    /// The result of [`Delivery::has_publisher_in_thread`], and the number of changes at that time.
+    /// The cached result of [`Delivery::has_publisher_in_thread`], and the registry generation for which it
+    /// is valid.
     has_publisher: (bool, u64),
 }
 
@@ -272,13 +281,13 @@ struct Route {
     mailboxes: Vec<Arc<Mailbox>>,
     /// Sockets of other processes that are reached through shared memory.
     peers: Option<PeerSockets>,
-    /// Whether the kernel must send it too.
+    /// Whether datagrams on this route must also be sent through the kernel.
     leaves_process: bool,
 }
 
 impl Delivery {
-    /// The mailbox of a socket that was just opened; `None` if this process has no use for it. `source` is the address from
-    /// which the socket sends.
+    /// Registers a mailbox under `address` for a newly opened socket. Returns `None` if in-process delivery
+    /// is disabled.
     pub(crate) fn open(socket: &Arc<UdpSocket>, address: SocketAddrV4) -> Option<Self> {
         if !is_enabled() {
             return None;
@@ -312,7 +321,7 @@ impl Delivery {
         })
     }
 
-    /// Whether the socket need not be read.
+    /// Whether all traffic arrives in-process, so that the kernel socket need not be read.
     pub(crate) const fn is_internal(&self) -> bool {
         self.is_internal
     }
@@ -328,7 +337,8 @@ impl Delivery {
         }
     }
 
-    /// Whether a socket of the same thread publishes to this one's group. That publisher cannot stall while this reader runs.
+    /// Whether a socket on the same thread publishes to this socket's group. Such a publisher cannot be
+    /// stalled while this reader is running.
     pub(crate) fn has_publisher_in_thread(&mut self) -> bool {
         let changes = changes();
         if self.has_publisher.1 != changes {
@@ -341,12 +351,12 @@ impl Delivery {
         self.has_publisher.0
     }
 
-    /// Passes on what has arrived. Returns the number of datagrams.
+    /// Drains the mailbox into `show` and returns the number of datagrams.
     pub(crate) fn receive(&mut self, show: ShowShared<'_>) -> usize {
         if !self.mailbox.is_readable() {
             return 0;
         }
-        // Cleared before the read: a datagram that comes meanwhile must not be forgotten.
+        // Clear the flag before draining, so that the notification for a concurrent delivery is not lost.
         self.mailbox.is_readable.store(false, Ordering::SeqCst);
         let mut content = lock(&self.mailbox.content);
         std::mem::swap(&mut content.batches, &mut self.read);
@@ -355,8 +365,8 @@ impl Delivery {
         self.read.drain(..).map(|batch| batch.show(show)).sum()
     }
 
-    /// Delivers datagrams of `segment_len` bytes (the last one may be shorter) in this process. Returns whether the kernel
-    /// must send them too.
+    /// Delivers datagrams of `segment_len` bytes (the last one may be shorter) in this process. Returns
+    /// whether the kernel must send them too.
     pub(crate) fn send(&mut self, bytes: &[u8], segment_len: usize, to: SocketAddr) -> bool {
         let changes = CHANGES.load(Ordering::Acquire);
         if self.changes != changes || self.routes.len() > MAX_ROUTES {
@@ -368,12 +378,13 @@ impl Delivery {
             self.routes.len() - 1
         });
         let (_, Route { mailboxes, peers, leaves_process }) = &self.routes[known];
-        // First those that have to be woken: their processors work while this one goes on.
+        // Send to other processes first, so that they wake up in parallel with the local delivery.
         if let (Some(peers), SocketAddr::V4(to)) = (peers, to) {
             peers.send(self.address, to, bytes, segment_len);
         }
         if !mailboxes.is_empty() {
-            // This process has just computed the checksums of what it multicasts. A unicast reply may hold bytes from a disk.
+            // Multicast data needs no verification, because this process has just computed its checksums. A
+            // unicast response may come from disk, so receivers must still check it.
             let verdict = || if to.ip().is_multicast() { Verdict::intact() } else { Verdict::default() };
             let from = self.address.into();
             let batch = self.sent.write(|batch| {
@@ -388,12 +399,13 @@ impl Delivery {
 }
 
 impl Drop for Delivery {
-    /// Senders find no way to the mailbox any more, and let go of it.
+    /// Closes the mailbox and invalidates cached routes, so that senders drop their references to it.
     fn drop(&mut self) {
         self.mailbox.is_closed.store(true, Ordering::Release);
         self.mailbox.share(self.address, None);
         lock(&self.mailbox.content).batches.clear();
-        // The kernel may give its port to another process, whose datagrams must pass.
+        // Stop filtering this socket's port: the kernel may reassign it to another process, whose datagrams
+        // must get through.
         filter_own_datagrams(&mut lock(&REGISTRY).members);
         count_change();
     }
@@ -418,7 +430,8 @@ impl Route {
     }
 }
 
-/// Forgets closed sockets, and has the kernel drop what it returns of the open ones' datagrams to groups.
+/// Prunes closed sockets, then installs a BPF filter on each group socket to drop this process's own
+/// looped-back datagrams.
 fn filter_own_datagrams(members: &mut Vec<Member>) {
     members.retain(|member| member.open_mailbox().is_some());
     let mut sources = BTreeMap::<Ipv4Addr, Vec<u16>>::new();
@@ -428,17 +441,18 @@ fn filter_own_datagrams(members: &mut Vec<Member>) {
     let program = drop_program(&sources);
     for member in members.iter().filter(|member| member.address.ip().is_multicast()) {
         let Some(socket) = member.socket.upgrade() else { continue };
-        // Without the filter, a few more datagrams come twice.
+        // Failure is not fatal: without the filter, some datagrams merely arrive twice.
         if let Err(error) = SockRef::from(&*socket).attach_filter(&program) {
-            // The earlier filter may name a closed port. This fails only if there is none.
+            // Remove the old filter, which may still block a port that we have closed. Detaching fails only
+            // if there is no filter.
             let _ = SockRef::from(&*socket).detach_filter();
             tracing::debug!(address = %member.address, %error, "a socket receives this process's own datagrams twice");
         }
     }
 }
 
-/// Offsets from here on count from the header of the IP packet (`SKF_NET_OFF` of Linux). Others count from that of UDP, which
-/// begins with the sender's port.
+/// Linux's `SKF_NET_OFF`: BPF offsets added to this are relative to the IP header. Plain offsets are relative
+/// to the UDP header, which starts with the source port.
 const IP_HEADER: u32 = 0xfff0_0000;
 const IP_SOURCE: u32 = IP_HEADER + 12;
 const UDP_SOURCE_PORT: u32 = 0;
@@ -455,7 +469,8 @@ fn drop_program(sources: &BTreeMap<Ipv4Addr, Vec<u16>>) -> Vec<SockFilter> {
     for (address, ports) in sources {
         program.push(SockFilter::new(LOAD_WORD, 0, 0, IP_SOURCE));
         program.push(SockFilter::new(JUMP_IF_EQUAL, 1, 0, (*address).into()));
-        // Over the load, and two instructions for each port. A conditional jump does not reach far enough.
+        // If the address differs, skip the port load and the two instructions per port. This needs an
+        // unconditional jump, because conditional ones have too short a range.
         program.push(SockFilter::new(JUMP, 0, 0, 1 + 2 * ports.len() as u32));
         program.push(SockFilter::new(LOAD_HALF, 0, 0, UDP_SOURCE_PORT));
         for port in ports {

@@ -1,7 +1,8 @@
-//! Renews the group memberships of sockets. When a network interface is deleted and created anew, as network
-//! managers do, the kernel silently drops the groups joined on it and the interface that a socket sends to
-//! groups through. So a thread of the process requests both again, twice a second: the kernel refuses a
-//! membership that exists, and grants one that is gone.
+//! Restores multicast settings after a network interface is recreated.
+//!
+//! When a network manager deletes and recreates an interface, the kernel silently drops sockets' group
+//! memberships on it and their choice of outgoing interface. A background thread therefore reapplies both
+//! twice a second. This is harmless when nothing has changed, because the kernel rejects a duplicate join.
 //!
 //! Sockets on the loopback interface are skipped, since it cannot be deleted.
 
@@ -45,18 +46,18 @@ static MISSING: Mutex<BTreeSet<Ipv4Addr>> = Mutex::new(BTreeSet::new());
 static START_THREAD: Once = Once::new();
 
 fn lock<T>(cell: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    // A panic cannot leave half an entry.
+    // Poisoning is safe to ignore: a panic cannot leave an entry half-written.
     cell.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Interface addresses that this process has sockets on and that no interface of the host has at the moment.
-/// No multicast is received there.
+/// Returns the addresses that this process's sockets use but that are currently not assigned to any
+/// interface. Those sockets receive no multicast.
 #[must_use]
 pub fn missing_addresses() -> Vec<Ipv4Addr> {
     lock(&MISSING).iter().copied().collect()
 }
 
-/// Has the socket checked periodically. `group` is the group that it has joined, if any.
+/// Registers a socket for periodic checks. `group` is the group that it has joined, if any.
 pub(crate) fn check_periodically(socket: &Arc<UdpSocket>, group: Option<Ipv4Addr>, interface: Ipv4Addr) {
     if interface.is_loopback() {
         return;
@@ -127,8 +128,8 @@ fn renew_membership(
         Err(error) if error.raw_os_error() == Some(ALREADY_MEMBER) => Ok(Membership::Intact),
         Err(error) if error.raw_os_error().is_some_and(|code| NO_INTERFACE.contains(&code)) => {
             if let Some(group) = group {
-                // The kernel still counts memberships on deleted interfaces, and allows twenty. A later check
-                // finds none to leave.
+                // Leave the group, because memberships on deleted interfaces still count towards the kernel's
+                // limit of 20. On later checks there is nothing to leave, so ignore the error.
                 let _ = socket.leave_multicast_v4(&group, &interface);
             }
             Ok(Membership::NoInterface)
@@ -149,7 +150,7 @@ mod tests {
         let socket = open_group(SocketAddrV4::new(group, 0), &SocketOptions::LOOPBACK).unwrap().socket;
         let check = |interface| renew_membership(&socket, Some(group), interface).unwrap();
         assert_eq!(check(Ipv4Addr::LOCALHOST), Membership::Intact);
-        // The kernel does this when an interface is deleted.
+        // Simulate a deleted interface, for which the kernel drops the membership.
         socket.leave_multicast_v4(&group, &Ipv4Addr::LOCALHOST).unwrap();
         assert_eq!(
             [check(Ipv4Addr::LOCALHOST), check(Ipv4Addr::LOCALHOST)],

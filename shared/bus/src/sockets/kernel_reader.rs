@@ -1,4 +1,5 @@
-//! Reads datagrams from the kernel in batches, and verifies their seals where the cluster has a key.
+//! Reads datagrams from the kernel in batches, to save system calls. If the cluster has a key, only datagrams
+//! with a valid seal (authentication trailer) reach the caller.
 
 use crate::bundle;
 use crate::socket::BusError;
@@ -14,25 +15,25 @@ const RECEIVE_BUFFERS: usize = 16;
 /// Length of a receive buffer, in bytes. With GRO the kernel joins datagrams of equal length from one sender,
 /// up to the length of an IP packet.
 const RECEIVE_BUFFER_LEN: usize = 65_536;
-/// The most pending network errors that one call skips.
+/// The maximum number of pending network errors that one call skips.
 const MAX_PENDING_ERRORS: usize = 4;
 
 const _: () = assert!(RECEIVE_BUFFERS <= quinn_udp::BATCH_SIZE);
 
-/// The system's time, with which datagrams are sealed and verified. It follows corrections of the clock.
+/// The wall-clock time used to timestamp and verify authenticated datagrams. It follows clock adjustments.
 #[expect(clippy::disallowed_methods, reason = "the protocol cores never see this time")]
 pub(crate) fn system_time() -> Nanos {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Nanos(u64::try_from(since.as_nanos()).unwrap_or(u64::MAX))
 }
 
-/// Enables batches on a socket.
+/// Configures a socket for batched sends and receives.
 pub(crate) fn prepare(socket: &UdpSocket, address: SocketAddrV4) -> Result<UdpSocketState, BusError> {
     let failed = |source| BusError::Open { address, step: "prepare the socket for batches", source };
     UdpSocketState::new(UdpSockRef::from(socket)).map_err(failed)
 }
 
-/// What one read has found.
+/// The result of one batched read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Read {
     /// The number of datagrams, dropped ones included.
@@ -41,14 +42,14 @@ pub(crate) struct Read {
     pub(crate) has_more: bool,
 }
 
-/// The receiving side of one socket of the kernel.
+/// The receive side of a kernel socket.
 #[derive(Debug)]
 pub(crate) struct KernelReader {
     address: SocketAddrV4,
     buffers: Box<[u8]>,
     metas: [RecvMeta; RECEIVE_BUFFERS],
     verifier: Option<Box<DatagramVerifier>>,
-    /// Received datagrams without a valid seal.
+    /// The number of datagrams that failed authentication.
     pub(crate) rejected: u64,
 }
 
@@ -75,7 +76,7 @@ impl KernelReader {
         for (meta, buffer) in
             self.metas[..filled].iter().zip(self.buffers.chunks_exact_mut(RECEIVE_BUFFER_LEN))
         {
-            // An empty datagram has no stride, and no protocol here uses one.
+            // Count an empty datagram here, since the loop below skips it. None of our protocols sends one.
             datagrams += usize::from(meta.len == 0);
             for datagram in buffer[..meta.len].chunks_mut(meta.stride.max(1)) {
                 datagrams += 1;
@@ -122,8 +123,8 @@ impl KernelReader {
     }
 }
 
-/// Whether the error reports an earlier datagram or an interface rather than this call. The kernel reports it
-/// once.
+/// Whether `error` is an asynchronous network error, caused by an earlier datagram or an interface rather
+/// than by this call. The kernel reports each only once.
 fn is_pending_error(error: &io::Error) -> bool {
     use io::ErrorKind::{
         ConnectionRefused, ConnectionReset, HostUnreachable, NetworkDown, NetworkUnreachable,

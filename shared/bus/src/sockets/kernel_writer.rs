@@ -1,4 +1,5 @@
-//! Gives batches of datagrams to the kernel, and seals them where the cluster has a key.
+//! Sends batches of datagrams through the kernel, using GSO where available. If the cluster has a key, each
+//! datagram gets a seal (authentication trailer).
 
 use crate::batch::{MAX_BATCH_BYTES, MAX_BATCH_SEGMENTS, Transmit};
 use crate::kernel_reader::system_time;
@@ -12,17 +13,17 @@ use std::io;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
 
-/// The most bytes of a batch with its seals.
+/// The maximum size of a batch, including its authentication trailers.
 const MAX_SEALED_BATCH_BYTES: usize = MAX_BATCH_BYTES + MAX_BATCH_SEGMENTS * SEAL_LEN;
 
 const _: () = assert!(MAX_SEALED_BATCH_BYTES <= crate::mold::MAX_UDP_PAYLOAD);
 
-/// The sending side of one socket of the kernel.
+/// The send side of a kernel socket.
 #[derive(Debug)]
 pub(crate) struct KernelWriter {
     socket: Arc<UdpSocket>,
     state: Arc<UdpSocketState>,
-    /// `None` in a cluster without a key.
+    /// Authenticates outgoing datagrams; `None` if the cluster has no key.
     sealer: Option<Box<DatagramSealer>>,
     /// Where datagrams to a group go in a network without multicast.
     members: Option<Members>,
@@ -56,7 +57,7 @@ impl KernelWriter {
         sent
     }
 
-    /// Sends to an address, or to each member if it is that of a group and the network has no multicast.
+    /// Sends to `to`. If that is a group and the network has no multicast, sends to each member instead.
     fn send_to_all(&mut self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {
         match (&mut self.members, to) {
             (Some(members), SocketAddr::V4(group)) if group.ip().is_multicast() => members.update(group),
@@ -70,7 +71,8 @@ impl KernelWriter {
             } else {
                 0
             };
-            // Sent alone, it tells why it fails. A member that cannot be reached must not keep the datagrams from the others.
+            // If `sendmmsg` sent nothing, send to the first member alone to get the actual error. An
+            // unreachable member is then skipped, so that the others still get the datagrams.
             if sent == 0 && self.send_batch(transmit, first.into())? == SendOutcome::WouldBlock {
                 return Ok(SendOutcome::WouldBlock);
             }
@@ -83,8 +85,8 @@ impl KernelWriter {
         let many = transmit.bytes.len() > transmit.segment_len;
         if many && self.state.max_gso_segments() > 1 {
             let sent = self.send_segments(transmit.bytes, Some(transmit.segment_len), to)?;
-            // This call shows whether the device can split batches. If it cannot, the datagrams are sent one
-            // by one.
+            // A failed send may reveal that the device lacks GSO, which lowers `max_gso_segments` to 1. In
+            // that case, fall through and send the datagrams individually.
             if sent != SendOutcome::Lost || self.state.max_gso_segments() > 1 {
                 return Ok(sent);
             }

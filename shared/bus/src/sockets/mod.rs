@@ -1,5 +1,5 @@
-//! Sockets of this host: UDP in batches, within a process and between processes without the kernel, group memberships,
-//! readiness, fault injection, and unicast or Aeron in the place of multicast.
+//! The I/O layer: batched UDP, in-process and shared-memory delivery, group membership, readiness tracking,
+//! fault injection, and unicast or Aeron as alternatives to multicast.
 
 #[cfg(feature = "aeron")]
 pub mod aeron;

@@ -1,7 +1,8 @@
-//! Where the datagrams of a thread's nodes wait for each other during a cycle ([`Bundling`]), so that they cost one system call here and
-//! one wake-up at each receiver.
+//! Coalesces the short datagrams that a thread's nodes send during one cycle ([`Bundling`]), so that they
+//! cost one system call and one wake-up per receiver.
 //!
-//! A bundle leaves through the socket of its first datagram. It can be lost like any datagram, and no sender learns of that.
+//! A bundle is sent through the socket of its first datagram. Like any datagram, it can be lost without the
+//! senders being told.
 
 use crate::batch::{Destination, Transmit};
 use crate::bundle::{Bundle, Bundling};
@@ -17,7 +18,7 @@ thread_local! {
     static OF_THREAD: OnceCell<Outbox> = const { OnceCell::new() };
 }
 
-/// The waiting datagrams of the nodes that share a thread. Clones are the same outbox.
+/// The pending bundles of the nodes that share a thread. Clones refer to the same outbox.
 #[derive(Clone, Debug, Default)]
 pub struct Outbox(Arc<Mutex<Content>>);
 
@@ -34,7 +35,7 @@ struct Waiting {
     group: SocketAddr,
     max_len: usize,
     bundle: Bundle,
-    /// `None` while the bundle is empty.
+    /// The socket through which to send the bundle; `None` while the bundle is empty.
     writer: Option<Writer>,
 }
 
@@ -51,12 +52,12 @@ impl Waiting {
 }
 
 impl Outbox {
-    /// Lets datagrams of the calling thread wait here. It must call [`Outbox::flush`] after each cycle.
+    /// Installs this outbox for the calling thread, which must then call [`Outbox::flush`] after every cycle.
     pub fn serve_this_thread(&self) {
         OF_THREAD.with(|outbox| _ = outbox.set(self.clone()));
     }
 
-    /// Sends everything that waits.
+    /// Sends all pending bundles.
     pub fn flush(&self) {
         lock(&self.0).groups.iter_mut().for_each(Waiting::flush);
     }
@@ -66,12 +67,12 @@ fn with_content<R>(change: impl FnOnce(&mut Content) -> R) -> Option<R> {
     OF_THREAD.with(|outbox| outbox.get().map(|outbox| change(&mut lock(&outbox.0))))
 }
 
-/// No receiver is of a release that cannot read bundles.
+/// Enables bundling on this thread. Call it only once all receivers run a release that can read bundles.
 pub(crate) fn allow_bundles() {
     with_content(|content| content.is_allowed = true);
 }
 
-/// Takes a datagram. False: the caller has to send it.
+/// Tries to add a datagram to a bundle. If this returns `false`, the caller must send the datagram itself.
 pub(crate) fn add(writer: &Writer, datagram: &[u8], group: SocketAddr, bundling: Bundling) -> bool {
     let added = with_content(|Content { is_allowed, groups }| match bundling {
         _ if !*is_allowed => false,
@@ -100,7 +101,7 @@ pub(crate) fn add(writer: &Writer, datagram: &[u8], group: SocketAddr, bundling:
     added.unwrap_or(false)
 }
 
-/// Sends what waits to leave through this socket.
+/// Sends the pending bundles that are assigned to `writer`.
 pub(crate) fn flush_from(writer: &Writer) {
     let is_own =
         |waiting: &&mut Waiting| waiting.writer.as_ref().is_some_and(|other| Arc::ptr_eq(other, writer));

@@ -1,13 +1,11 @@
-//! Which sockets may be readable, so that a node reads only those. It has a dozen sockets, and most of the
-//! time one of them has data.
+//! Tracks which sockets may be readable, to avoid system calls on empty ones. A node has about a dozen
+//! sockets, and usually only one has data.
 //!
-//! The thread that sleeps in epoll (`node::Idle`) reads all sockets until they are empty before it sleeps,
-//! and epoll then reports the readable ones. In between, a socket that was read until it was empty stays
-//! empty as far as its reader knows, and another read would cost a system call for nothing. A descriptor that
-//! no thread waits for is always read.
+//! A thread drains all its sockets before it sleeps in epoll (`node::Idle`). A drained socket is then skipped
+//! until epoll reports it readable again. Descriptors that no thread watches are always read.
 //!
-//! Some sockets do not need to be read at once. They can be excluded from wake-ups, and then keep their data
-//! until the reader schedules a read: waking a thread costs more than handling a single datagram.
+//! Waking a thread costs more than handling a datagram, so sockets that are not latency-sensitive can opt out
+//! of wake-ups. Their data waits until the reader schedules a read.
 
 use std::cell::Cell;
 use std::os::fd::RawFd;
@@ -21,8 +19,8 @@ const READABLE: u8 = 1;
 /// The socket was read until it was empty, and was not reported as readable since.
 const DRAINED: u8 = 2;
 
-/// States by descriptor number. Higher numbers are always read. Each entry belongs to the thread that reads
-/// the socket and waits for it.
+/// Readiness states, indexed by descriptor. Descriptors beyond the table are always read. Each entry is owned
+/// by the thread that polls and reads the socket.
 static STATES: [AtomicU8; 1024] = [const { AtomicU8::new(UNWATCHED) }; 1024];
 
 /// The [`Wakeups`] of each descriptor.
@@ -32,7 +30,7 @@ thread_local! {
     static CYCLE: Cell<Option<Cycle>> = const { Cell::new(None) };
 }
 
-/// The datagrams that wake the reader of a socket.
+/// Which senders' datagrams wake a socket's reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wakeups {
     All,
@@ -40,17 +38,18 @@ pub(crate) enum Wakeups {
     None,
 }
 
-/// One cycle of one thread. Its nodes all use the time of its start, so datagrams that arrive later can wait for the next one.
+/// Identifies one duty cycle of one thread. The thread's nodes all use the cycle's start time, so datagrams
+/// that arrive later can wait for the next cycle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Cycle(ThreadId, u64);
 
-/// The calling thread begins its next cycle.
+/// Advances the calling thread's cycle counter.
 pub(crate) fn begin_cycle() {
     let next = CYCLE.get().map(|Cycle(thread, number)| Cycle(thread, number + 1));
     CYCLE.set(next.or_else(|| Some(Cycle(std::thread::current().id(), 0))));
 }
 
-/// The present cycle of the calling thread, if it waits for this descriptor.
+/// The calling thread's current cycle, or `None` if `descriptor` is not being watched.
 pub(crate) fn cycle_of(descriptor: RawFd) -> Option<Cycle> {
     CYCLE.get().filter(|_| state(descriptor).is_some_and(|state| state.load(Ordering::Relaxed) != UNWATCHED))
 }
@@ -63,12 +62,12 @@ fn wakeups_cell(descriptor: RawFd) -> Option<&'static AtomicU8> {
     WAKEUPS.get(usize::try_from(descriptor).ok()?)
 }
 
-/// A thread waits for this descriptor from now on and calls [`mark_readable`] whenever it is readable.
+/// Starts tracking `descriptor`. The caller must then call [`mark_readable`] whenever it becomes readable.
 pub fn watch(descriptor: RawFd) {
     mark_readable(descriptor);
 }
 
-/// The descriptor may be readable.
+/// Marks the descriptor as possibly readable, so that the next read is not skipped.
 pub fn mark_readable(descriptor: RawFd) {
     if let Some(state) = state(descriptor) {
         state.store(READABLE, Ordering::Relaxed);
@@ -99,7 +98,7 @@ pub(crate) fn schedule_read(descriptor: RawFd) {
     }
 }
 
-/// Removes the descriptor: it is closed, or no thread waits for it any more.
+/// Stops tracking a descriptor that is closed or no longer polled.
 pub fn unwatch(descriptor: RawFd) {
     set_wakeups(descriptor, Wakeups::All);
     if let Some(state) = state(descriptor) {
@@ -113,7 +112,8 @@ pub fn may_be_readable(descriptor: RawFd) -> bool {
     state(descriptor).is_none_or(|state| state.load(Ordering::Relaxed) != DRAINED)
 }
 
-/// The socket is being read until it is empty, and is not readable until it is reported again.
+/// Marks the socket as empty, so that reads are skipped until it is reported readable again. Call it just
+/// before draining the socket.
 pub fn mark_drained(descriptor: RawFd) {
     if let Some(state) = state(descriptor)
         && state.load(Ordering::Relaxed) == READABLE

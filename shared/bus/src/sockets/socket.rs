@@ -1,4 +1,4 @@
-//! Opens UDP sockets with explicit options, and reports what the kernel did not grant.
+//! Opens and configures UDP sockets, and warns if the kernel grants smaller buffers than requested.
 
 use crate::interfaces;
 use crate::unicast::{AnnouncedMembership, Unicast};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 pub struct SocketOptions {
     /// Address of the interface for multicast, in both directions.
     pub interface: Ipv4Addr,
-    /// The most routers that a multicast datagram may cross; 0 keeps it on the host.
+    /// The maximum number of routers that a multicast datagram may cross; 0 keeps it on the host.
     pub ttl: u32,
     /// Whether processes on the same host receive multicast datagrams of this node.
     pub loopback: bool,
@@ -21,16 +21,17 @@ pub struct SocketOptions {
     pub receive_buffer: usize,
     /// The send buffer of each socket in bytes; 0 leaves the system's default.
     pub send_buffer: usize,
-    /// With a key, every sent datagram is sealed, and received datagrams without a valid seal are dropped.
+    /// The cluster key. If set, outgoing datagrams are authenticated, and incoming ones that fail
+    /// authentication are dropped.
     pub key: Option<Key>,
-    /// The address at which sockets listen, if that is not the one under which others reach them.
+    /// The address to bind, if it differs from the address that peers send to, as behind NAT.
     pub listen: Option<Ipv4Addr>,
-    /// The cluster's network, if it has no multicast.
+    /// If set, groups are emulated with unicast because the network has no multicast.
     pub unicast: Option<Unicast>,
 }
 
 impl SocketOptions {
-    /// On this host only.
+    /// Options that keep all traffic on this host.
     pub const LOOPBACK: Self = Self {
         interface: Ipv4Addr::LOCALHOST,
         ttl: 0,
@@ -118,11 +119,11 @@ pub(crate) struct OpenedSocket {
     pub(crate) address: SocketAddrV4,
     /// Size of the receive buffer in bytes, which may be less than requested.
     pub(crate) receive_buffer: usize,
-    /// Its membership of a group in a network without multicast.
+    /// On networks without multicast, keeps the socket's group membership announced until it is dropped.
     pub(crate) announced: Option<AnnouncedMembership>,
 }
 
-/// Adds the address and the step to an error of the kernel.
+/// Returns a mapper that adds the address and the failed step to an OS error.
 pub(crate) fn open_error(address: SocketAddrV4, step: &'static str) -> impl FnOnce(io::Error) -> BusError {
     move |source| match source.kind() {
         io::ErrorKind::AddrInUse => BusError::AddressInUse { address },
@@ -131,11 +132,11 @@ pub(crate) fn open_error(address: SocketAddrV4, step: &'static str) -> impl FnOn
     }
 }
 
-/// Opens a socket with a node's own address, to receive at and to send from, also to groups.
+/// Opens a socket bound to a node's own address. It receives unicast, and can send to both peers and groups.
 pub(crate) fn open_unicast(address: SocketAddrV4, options: &SocketOptions) -> Result<OpenedSocket, BusError> {
     let socket = open(address, options)?;
     if options.unicast.is_none() {
-        // For datagrams that are sent to groups; they have no effect on others.
+        // These options affect only datagrams sent to multicast groups.
         socket
             .set_multicast_if_v4(&options.interface)
             .map_err(open_error(address, "choose the multicast interface"))?;
@@ -153,8 +154,8 @@ pub(crate) fn open_unicast(address: SocketAddrV4, options: &SocketOptions) -> Re
     Ok(opened)
 }
 
-/// Opens a socket that receives one group in a network without multicast. A node takes the group's port if that is free, so that a host
-/// with one process has fixed ports.
+/// Opens a socket that receives one group on a network without multicast. Nodes prefer the group's own port,
+/// so that a host running a single process has predictable ports.
 fn open_member(
     group: SocketAddrV4,
     unicast: Unicast,

@@ -1,4 +1,8 @@
-//! UDP sockets that send and receive batches of datagrams: within the process, or through the kernel in one system call.
+//! The nonblocking datagram socket that nodes use.
+//!
+//! Datagrams go through in-process mailboxes or shared memory where possible, and otherwise through the
+//! kernel, a batch per system call. Every path has UDP semantics; ordering and retransmission are left to the
+//! stream layer.
 
 use crate::batch::{Destination, Transmit};
 use crate::bundle::Bundling;
@@ -27,7 +31,7 @@ pub enum SendOutcome {
     Sent,
     /// The send buffer is full: send again later. Some datagrams of a batch may have been sent.
     WouldBlock,
-    /// The network refused it, for example because an interface is down. The datagrams count as lost.
+    /// The send failed, for example because an interface is down. The datagrams are treated as lost.
     Lost,
 }
 
@@ -40,31 +44,31 @@ pub struct DatagramSocket {
     receive_buffer: usize,
     reading: Reading,
     faults: Option<Box<FaultInjector>>,
-    /// The thread's outbox has it too while datagrams wait there.
+    /// The send side, shared with the thread's outbox while a bundle from this socket is pending.
     writer: Arc<Mutex<KernelWriter>>,
-    /// Whether some of its datagrams may wait there.
+    /// Whether the thread's outbox may still hold datagrams from this socket.
     has_waiting: bool,
-    /// Exchanges datagrams with the other sockets of this process; `None` if the kernel carries all.
+    /// The in-process delivery state; `None` if all traffic goes through the kernel.
     delivery: Option<Box<Delivery>>,
 }
 
-/// The reader of the kernel's socket.
+/// Whether this socket reads from the kernel by itself or shares a reader.
 #[derive(Debug)]
 enum Reading {
     Alone {
         reader: Box<KernelReader>,
         _announced: Option<AnnouncedMembership>,
     },
-    /// Any member of the group in this process, for all of them.
+    /// The group's members in this process share one kernel socket, and whichever reads it delivers to all.
     Shared(Membership),
 }
 
 impl DatagramSocket {
-    /// Opens a socket with its own address, to receive at and to send from, also to groups. Port 0 lets the
-    /// system choose.
+    /// Opens a socket bound to `address`. It receives unicast, and can send to both peers and groups. Port 0
+    /// lets the system choose.
     ///
     /// # Errors
-    /// [`BusError`], which names the address.
+    /// Returns a [`BusError`] that includes the address.
     pub fn bind(address: SocketAddrV4, options: &SocketOptions) -> Result<Self, BusError> {
         Self::alone(open_unicast(address, options)?, options)
     }
@@ -130,7 +134,7 @@ impl DatagramSocket {
         self.faults = (!faults.is_off()).then(|| Box::new(FaultInjector::new(faults)));
     }
 
-    /// The address to which others send: its own one, or that of its group.
+    /// The address that others send to: the socket's own, or its group's.
     #[must_use]
     pub const fn local_addr(&self) -> SocketAddrV4 {
         self.address
@@ -142,17 +146,17 @@ impl DatagramSocket {
         self.receive_buffer
     }
 
-    /// The most datagrams in one batch; 1 if the kernel cannot split batches.
+    /// The maximum number of datagrams per batch; 1 if the kernel does not support GSO.
     #[must_use]
     pub fn max_segments(&self) -> usize {
         self.state.max_gso_segments()
     }
 
     /// Receives one batch and passes each datagram to `show`, with its sender. Returns the number of
-    /// datagrams received: 0 if none is waiting, otherwise there may be more.
+    /// datagrams. If that is not 0, more may be waiting.
     ///
     /// # Errors
-    /// Any error of the kernel but an empty queue and network errors.
+    /// Returns any OS error other than `WouldBlock` and asynchronous network errors.
     pub fn recv(&mut self, mut show: impl FnMut(SocketAddr, &[u8])) -> io::Result<usize> {
         self.recv_shared(&mut |from, bytes, _| show(from, bytes))
     }
@@ -169,8 +173,7 @@ impl DatagramSocket {
         if !readiness::may_be_readable(descriptor) {
             return Ok(0);
         }
-        // Cleared before the read: if another thread reports the socket as readable meanwhile, that must not
-        // be lost.
+        // Clear readiness before reading, so that a concurrent notification from another thread is not lost.
         readiness::mark_drained(descriptor);
         let read = match &mut self.reading {
             Reading::Alone { reader, .. } => {
@@ -179,7 +182,8 @@ impl DatagramSocket {
             Reading::Shared(membership) => {
                 let mut read = membership.read(socket, readiness::cycle_of(descriptor))?;
                 if let Some(delivery) = &mut self.delivery {
-                    // Another member may have read what was reported to this one.
+                    // Check the mailbox even if this read found nothing: another member may already have
+                    // moved the datagrams there.
                     delivery.mailbox().schedule_read();
                     read.datagrams = read.datagrams.max(delivery.receive(show));
                 }
@@ -200,8 +204,8 @@ impl DatagramSocket {
         self.send(&Transmit { to: Destination::Peer(to), bytes, segment_len: bytes.len() }, to)
     }
 
-    /// Number of received datagrams that were dropped because their seal is missing, has another key, or is
-    /// for another port or time.
+    /// The number of datagrams dropped because authentication failed: the trailer was missing, or had the
+    /// wrong key, port or time.
     #[must_use]
     pub fn rejected(&self) -> u64 {
         match &self.reading {
@@ -210,7 +214,8 @@ impl DatagramSocket {
         }
     }
 
-    /// Sends a batch of a publisher or responder. `group` is the address for [`Destination::Group`].
+    /// Sends a batch of datagrams from a publisher or repair responder. `group` is the address for
+    /// [`Destination::Group`].
     ///
     /// # Errors
     /// Only a permanent fault: datagrams that are longer than the interface allows.
@@ -227,7 +232,8 @@ impl DatagramSocket {
     }
 
     fn send_through_kernel(&mut self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {
-        // Receivers would take a gap for a loss.
+        // Flush this socket's pending bundles first. Overtaking them would create a gap that receivers
+        // mistake for packet loss.
         if std::mem::take(&mut self.has_waiting) {
             outbox::flush_from(&self.writer);
         }
@@ -253,7 +259,7 @@ impl DatagramSocket {
         }
     }
 
-    /// Makes the next read look for datagrams of this process.
+    /// Makes the next read check the in-process mailbox.
     fn schedule_delivery(&self) {
         if let Some(delivery) = &self.delivery {
             delivery.mailbox().schedule_read();

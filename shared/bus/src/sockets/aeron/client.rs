@@ -1,18 +1,19 @@
-//! A wrapper around `aeron-rs`: its conductor runs in the caller's thread, the end of the driver is detected,
-//! and a broken client can be replaced.
+//! A wrapper around `aeron-rs` that runs the client conductor on the caller's thread, detects when the media
+//! driver exits, and lets a broken client be replaced.
 //!
-//! Defects of the library (0.1.8) that this module contains:
+//! It works around these defects in version 0.1.8 of the library:
 //!
-//! - Its own thread would panic at every error, and can deadlock while a subscription is dropped. It is not
-//!   started: the owner calls [`Client::run_conductor`].
-//! - After an error in the driver's messages its conductor must not run again. The client is dropped instead.
-//! - It does not report an orderly end of the driver, and publications accept messages after the driver was
-//!   killed. So each run of the conductor checks the driver's heartbeat.
-//! - It panics at a message of the driver that it does not know, and the driver sends each message to all clients. So its conductor
-//!   reads a buffer of its own, into which only known messages are copied. Such a conductor has no exclusive publications.
-//! - Its idle strategies do not idle, and its default directory depends on the user's name. Neither is used.
-//! - Its buffers can outlive the slices that they refer to. None is made: messages are written into claimed
-//!   buffers and read in place.
+//! - The conductor thread panics on any error, and can deadlock while a subscription is dropped. We never
+//!   start it; the owner calls [`Client::run_conductor`] instead.
+//! - The conductor must not run again after an error in the driver's messages, so we drop the client.
+//! - A clean driver shutdown is not reported, and publications keep accepting messages after the driver is
+//!   killed. We check the driver's heartbeat on every conductor run.
+//! - The library panics on unknown driver messages, and the driver broadcasts every message to all clients.
+//!   We give the conductor a private buffer and copy only known messages into it. A conductor set up this way
+//!   has no exclusive publications.
+//! - The idle strategies do not idle, and the default directory depends on the user name. We use neither.
+//! - The library's buffers can outlive the slices that they wrap. We create no such buffers: messages are
+//!   written into claimed buffers and read in place.
 #![allow(unsafe_code)] // `Send`, at the end
 
 use super::AeronOptions;
@@ -40,15 +41,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Age of the last heartbeat at which the driver counts as gone, in ms. By default it beats once a second.
+/// The media driver is considered dead if its heartbeat is older than this, in ms. By default it heartbeats
+/// once a second.
 const DRIVER_SILENCE_MS: u64 = 4_000;
 /// Interval between two checks for the driver's answer.
 const CHECK_INTERVAL: Duration = Duration::from_micros(200);
-/// Stream number within a channel. Each stream has a channel of its own.
+/// The Aeron stream id. It is constant because each Lockstep stream has its own channel.
 const STREAM: i32 = 1;
 /// The types of the driver's messages that the library knows.
 const KNOWN_MESSAGES: RangeInclusive<i32> = 0x0F01..=0x0F0A;
-/// The longest message that the library takes, in bytes. None that concerns this client is longer.
+/// The longest driver message that the library accepts, in bytes. No message meant for this client is longer.
 const MAX_MESSAGE_LEN: i32 = 4_096;
 
 /// State of a client.
@@ -56,10 +58,10 @@ const MAX_MESSAGE_LEN: i32 = 4_096;
 pub(super) enum ClientState {
     /// The client can be used.
     Connected,
-    /// Driver and client have lost each other, for example after a long pause of this process. A new client
-    /// works again.
+    /// The client lost its connection to the driver, for example after a long process pause. Creating a new
+    /// client recovers.
     Lost,
-    /// The driver has ended.
+    /// The media driver has exited.
     DriverGone,
 }
 
@@ -89,7 +91,7 @@ struct MessageFilter {
 
 impl MessageFilter {
     fn new(from_driver: AtomicBuffer) -> Result<Self, AeronError> {
-        // A message may fill an eighth of a buffer.
+        // Aeron limits a broadcast message to one eighth of the buffer's capacity.
         let buffer = AlignedBuffer::with_capacity(8 * MAX_MESSAGE_LEN + TRAILER_LENGTH);
         let to = BroadcastTransmitter::new(AtomicBuffer::from_aligned(&buffer))?;
         Ok(Self { from: BroadcastReceiver::new(from_driver)?, to, buffer })
@@ -100,7 +102,8 @@ impl MessageFilter {
         Ok(CopyBroadcastReceiver::new(Arc::new(Mutex::new(receiver))))
     }
 
-    /// Passes on the next known message, if there is one. Returns false if the driver has overwritten messages that were not read.
+    /// Passes on the next known message, if there is one. Returns false if the driver has overwritten
+    /// messages that were not read.
     fn pass_next(&mut self) -> bool {
         let Self { from, to, .. } = self;
         while from.receive_next() {
@@ -121,7 +124,8 @@ pub(super) struct Client {
     conductor: Arc<Mutex<ClientConductor>>,
     messages: MessageFilter,
     context: Context,
-    /// The client's command buffer, which also holds the driver's heartbeat. It lies in `_file`.
+    /// The client-to-driver command ring, which also holds the driver's heartbeat. It points into the `_file`
+    /// mapping.
     driver: Arc<ManyToOneRingBuffer>,
     _file: MemoryMappedFile,
     errors: ErrorFlags,
@@ -173,11 +177,11 @@ impl Client {
         Ok(Self { conductor, messages, context, driver, _file: file, errors })
     }
 
-    /// Runs the conductor: handles the driver's messages and sends the client's heartbeat. Call it many times
-    /// a second, and before each read of a subscription, since buffers that the driver has taken back must
-    /// not be read.
+    /// Runs the conductor, which handles the driver's messages and sends the client's heartbeat. Call it many
+    /// times a second, and before every subscription read so that buffers reclaimed by the driver are never
+    /// read.
     pub(super) fn run_conductor(&mut self) -> ClientState {
-        // Each turn handles one message.
+        // Each iteration handles one driver message.
         while !self.errors.any.load(Ordering::Relaxed) {
             if !self.messages.pass_next() {
                 tracing::warn!("messages of the media driver were lost");
@@ -190,7 +194,7 @@ impl Client {
                 Err(error) => self.errors.record(&error),
             }
         }
-        // On an orderly end the driver writes a negative heartbeat.
+        // On a clean shutdown, the driver writes a negative heartbeat time.
         if self.errors.driver_silent.load(Ordering::Relaxed) || self.driver.consumer_heartbeat_time() < 0 {
             ClientState::DriverGone
         } else if self.errors.any.load(Ordering::Relaxed) {
@@ -200,18 +204,20 @@ impl Client {
         }
     }
 
-    /// Opens a publication, for multicast at this interface. It is shared with no other node at the same driver, nor with a killed one.
+    /// Opens a publication, using `interface` for multicast. It is never shared with another node on the same
+    /// driver, even a killed one.
     pub(super) fn publish(
         &mut self,
         channel: &str,
         interface: Option<Ipv4Addr>,
     ) -> Result<Publication, String> {
-        // A driver has one publication for each endpoint. The interface's port makes a new endpoint, though nothing is bound to it.
+        // The driver shares one publication per endpoint. A random port on the interface makes this endpoint
+        // distinct; nothing binds to that port.
         let endpoint = interface.map_or_else(String::new, |address| {
             let any = if address.is_unspecified() { "/0" } else { "" };
             format!("|interface={address}:{}{any}", rand::random_range(1..=u16::MAX))
         });
-        // The driver keeps the lowest numbers for itself.
+        // Avoid low session ids, which the driver reserves.
         let channel = &format!("{channel}{endpoint}|session-id={}", rand::random_range(1 << 16..i32::MAX));
         let id = lock(&self.conductor).add_publication(channel_name(channel)?, STREAM);
         let id = id.map_err(|error| refused(channel, &error))?;
@@ -253,7 +259,7 @@ impl Client {
 
 impl Drop for Client {
     fn drop(&mut self) {
-        // It reports no error.
+        // `on_close` never returns an error.
         let _ = lock(&self.conductor).on_close();
     }
 }
@@ -271,7 +277,7 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// A publication of one thread.
+/// An Aeron publication, used by one thread at a time.
 pub(super) struct Publication(pub(super) Arc<Mutex<aeron_rs::publication::Publication>>);
 
 impl Publication {
@@ -303,13 +309,14 @@ impl fmt::Debug for Publication {
     }
 }
 
-// SAFETY: what keeps these two from being `Send` are raw pointers into mapped files and into the filter's buffer, and boxed callbacks. The
-// maps belong to the values themselves and hold for every thread of the process. The callbacks are the library's own plain
-// functions and the error handler above, which has nothing but atomics. There is no conductor's thread, all methods that change
-// something take `&mut self` or a lock, and neither type is `Sync` or can be cloned: one thread at a time uses them.
+// SAFETY: `Client` and `Publication` are `!Send` only because they hold boxed callbacks, and raw pointers
+// into mapped files and the filter's buffer. The values own those mappings, which are valid on every thread.
+// The callbacks are the library's plain functions and our error handler, which captures only atomics. There
+// is no conductor thread, every mutating method takes `&mut self` or a lock, and neither type is `Sync` or
+// `Clone`, so only one thread uses them at a time.
 unsafe impl Send for Client {}
-// SAFETY: as above; the `Arc` inside is shared with nobody but the client's conductor, which holds it weakly and runs in the
-// owner's thread.
+// SAFETY: the argument for `Client` applies. In addition, the inner `Arc` is shared only with the client's
+// conductor, which holds a weak reference and runs on the owner's thread.
 unsafe impl Send for Publication {}
 
 #[cfg(test)]
@@ -317,7 +324,7 @@ mod tests {
     use super::*;
     use crate::aeron::MediaDriver;
 
-    /// Clients of Aeron Archive cause 0x0F0B to 0x0F0D.
+    /// The driver broadcasts message types 0x0F0B to 0x0F0D when Aeron Archive clients use it.
     #[test]
     fn messages_of_the_driver_that_the_library_does_not_know_are_skipped() {
         let Ok(program) = MediaDriver::find() else {

@@ -1,5 +1,5 @@
-//! Starts a media driver for tests, demonstrations and benchmarks, with settings for many nodes on one host,
-//! and stops it with its owner. In production an operator runs the driver.
+//! Runs an Aeron media driver as a child process for tests, demos and benchmarks, tuned for many nodes on one
+//! host. In production, an operator runs the driver.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -17,11 +17,11 @@ const MEMORY_DIR: &str = "/dev/shm";
 /// Settings in the driver's environment.
 const SETTINGS: &str = include_str!("../../../../../deploy/aeron/driver.env");
 
-/// How often the start of the driver is checked.
+/// How many times to poll for the driver to become ready before giving up.
 const START_CHECKS: usize = 1_000;
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A running media driver. Dropped, it is killed and its files are removed.
+/// A running media driver. Dropping it kills the process and removes its files.
 #[derive(Debug)]
 pub struct MediaDriver {
     process: Child,
@@ -29,8 +29,8 @@ pub struct MediaDriver {
 }
 
 impl MediaDriver {
-    /// The driver: the program that `LOCKSTEP_MEDIA_DRIVER` names, or `aeronmd` on the `PATH`. The error says
-    /// how to install one.
+    /// Locates the driver executable: `LOCKSTEP_MEDIA_DRIVER` if set, otherwise `aeronmd` on the `PATH`. The
+    /// error explains how to install it.
     pub fn find() -> Result<PathBuf, String> {
         if let Some(named) = std::env::var_os(VARIABLE).map(PathBuf::from) {
             return if named.is_file() {
@@ -95,7 +95,7 @@ impl MediaDriver {
 
 impl Drop for MediaDriver {
     fn drop(&mut self) {
-        // The process may have ended already.
+        // Ignore errors: the process may already have exited.
         let _ = self.process.kill();
         let _ = self.process.wait();
         let _ = std::fs::remove_dir_all(&self.directory);

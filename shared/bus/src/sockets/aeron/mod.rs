@@ -1,10 +1,10 @@
-//! Groups over Aeron. Each MoldUDP64 packet is one Aeron message. Frame numbers, heartbeats and repair stay
-//! those of this crate, so a subscriber that Aeron drops still detects and repairs its gaps.
+//! Carries a group's traffic over Aeron, with one MoldUDP64 packet per Aeron message. This crate still does
+//! its own sequencing, heartbeats and retransmission, so a subscriber that Aeron drops can detect and fill
+//! the gap.
 //!
-//! Each message carries the publisher's address for repair requests in the eight reserved bytes of Aeron's
-//! header.
+//! The eight reserved bytes of each Aeron header hold the publisher's address for retransmit requests.
 //!
-//! In a network without multicast a publication is a multi-destination cast to the hosts of the group's members.
+//! On networks without multicast, publications use Aeron's multi-destination cast to the members' hosts.
 
 mod client;
 mod driver;
@@ -37,12 +37,14 @@ pub use driver::MediaDriver;
 const READS_PER_CONDUCTOR_RUN: u32 = 16;
 /// Poll interval of a subscriber without wake-ups.
 const POLL_INTERVAL_WITHOUT_WAKEUPS: Nanos = Nanos::from_millis(5);
-/// The most messages in one read.
+/// The maximum number of messages in one read.
 const MAX_MESSAGES_PER_READ: i32 = 64;
-/// How often a message is offered: one that does not fit the rest of a term goes into the next one.
+/// The number of attempts to claim buffer space. A message that does not fit in the current term buffer needs
+/// a retry in the next one.
 const OFFER_ATTEMPTS: usize = 3;
-/// Time after which Aeron drops a stopped subscriber if others on its host read on, and again until it gives up its position. They
-/// and the publisher wait for both.
+/// The value of both untethered timeouts: Aeron waits this long before dropping a stalled subscriber, and as
+/// long again before releasing its position. The publisher and the host's other subscribers can be blocked
+/// for both periods.
 const DROP_SUBSCRIBER_AFTER: &str = "50ms";
 
 /// The channel of a multicast group's subscription.
@@ -58,8 +60,8 @@ fn aeron_error(address: SocketAddrV4) -> impl FnOnce(String) -> BusError {
     move |reason| BusError::Aeron { address, reason }
 }
 
-/// The error that stops a node when its media driver has ended: without the driver no packet of the node is
-/// delivered.
+/// The fatal error for a node whose media driver has exited. Without the driver, none of the node's packets
+/// are delivered.
 fn driver_gone(options: &AeronOptions) -> io::Error {
     io::Error::new(
         io::ErrorKind::NotConnected,
@@ -70,21 +72,22 @@ fn driver_gone(options: &AeronOptions) -> io::Error {
     )
 }
 
-/// Publishes to a group through Aeron. Repair requests and answers are UDP datagrams.
+/// Publishes to a group through Aeron. Retransmit requests and responses are UDP datagrams.
 pub struct AeronPublisher {
     group: SocketAddrV4,
     peers: DatagramSocket,
-    // Declared before the client, since it is closed through the client when both are dropped.
+    // Drop order matters: this field is closed through `client`, so it must be declared first.
     publication: Publication,
     client: Client,
     options: AeronOptions,
     channel: String,
     /// The interface for multicast; `None` without multicast.
     interface: Option<Ipv4Addr>,
-    /// The address for repair requests, as every message carries it.
+    /// The address for retransmit requests, encoded for the reserved field of each Aeron header.
     return_address: i64,
     reads: u32,
-    /// Without multicast: the group's members, and those of them that the driver knows.
+    /// On networks without multicast, the group's members and the destinations already registered with the
+    /// driver.
     destinations: Option<(Members, Vec<SocketAddrV4>)>,
 }
 
@@ -123,13 +126,13 @@ impl AeronPublisher {
         })
     }
 
-    /// The address that receives repair requests.
+    /// The address that receives retransmit requests.
     #[must_use]
     pub const fn local_addr(&self) -> SocketAddrV4 {
         self.peers.local_addr()
     }
 
-    /// One: Aeron then accepts or refuses a batch as a whole, however small its window is.
+    /// Always 1, so that Aeron never accepts only part of a batch, however small its flow-control window is.
     #[must_use]
     pub const fn max_segments(&self) -> usize {
         1
@@ -184,7 +187,7 @@ impl AeronPublisher {
                 }
                 Err(AeronError::AdminAction) => {}
                 Err(AeronError::BackPressured) => return Ok(SendOutcome::WouldBlock),
-                // There is no subscriber, or the next run of the conductor opens a new client.
+                // Neither case is fatal: there is no subscriber, or the next conductor run will reconnect.
                 Err(AeronError::NotConnected | AeronError::PublicationClosed) => {
                     return Ok(SendOutcome::Lost);
                 }
@@ -236,15 +239,15 @@ impl Socket for AeronPublisher {
 /// Subscribes to a group through Aeron.
 pub struct AeronSubscriber {
     group: SocketAddrV4,
-    // Declared before the client, since it is closed through the client when both are dropped.
+    // Drop order matters: this field is closed through `client`, so it must be declared first.
     subscription: Arc<Mutex<Subscription>>,
     client: Client,
     options: AeronOptions,
     channel: String,
-    /// Number of publications at the last run of the conductor.
+    /// The number of images (connected publications) at the last conductor run.
     images: usize,
-    /// A copy of the message that is being read. If this process is stopped meanwhile, Aeron drops it and overwrites the original,
-    /// whose checksums would then have been checked for other bytes.
+    /// A private copy of the message being read. If this process stalls mid-read, Aeron drops the subscriber
+    /// and overwrites the original, so the bytes could change after their checksums were verified.
     message: Vec<u8>,
     has_wakeups: bool,
     faults: Option<Box<FaultInjector>>,
@@ -258,14 +261,16 @@ impl AeronSubscriber {
         socket: &SocketOptions,
     ) -> Result<Self, BusError> {
         let (way, announced) = match socket.unicast {
-            // All subscribers of a host share the port, since their driver has it.
+            // Always use the group's port. The media driver binds it, so all subscribers on the host can
+            // share it.
             Some(unicast) => {
                 let (at, announced) = unicast.join(group, socket, |at, _| Ok((at, at.port())))?;
                 (format!("aeron:udp?endpoint={at}"), Some(announced))
             }
             None => (multicast_channel(group, socket), None),
         };
-        // Not `rejoin=false`: after a silence the driver would ignore a publication for as long as its host has any subscriber.
+        // Do not add `rejoin=false`: after a period of silence, the driver would ignore the publication for
+        // as long as this host has any subscriber.
         let channel = format!(
             "{way}|tether=false|untethered-window-limit-timeout={DROP_SUBSCRIBER_AFTER}|untethered-linger-timeout={DROP_SUBSCRIBER_AFTER}"
         );
@@ -292,7 +297,7 @@ impl AeronSubscriber {
         self.group
     }
 
-    /// It sends no datagrams.
+    /// Always 1. The value is irrelevant because a subscriber never sends.
     #[must_use]
     pub const fn max_segments(&self) -> usize {
         1
@@ -303,8 +308,8 @@ impl AeronSubscriber {
         self.faults = (!faults.is_off()).then(|| Box::new(FaultInjector::new(faults)));
     }
 
-    /// Runs the conductor. If a publication is gone, because it has ended or because Aeron has dropped this
-    /// subscriber, a new subscription receives all that exist.
+    /// Runs the conductor, and resubscribes if an image has disappeared. Either its publication closed or
+    /// Aeron dropped this subscriber; a new subscription rejoins all live publications in both cases.
     fn run_client(&mut self) -> io::Result<()> {
         match self.client.run_conductor() {
             ClientState::DriverGone => return Err(driver_gone(&self.options)),
@@ -337,7 +342,7 @@ impl Socket for AeronSubscriber {
         let mut read = || {
             let mut take = |buffer: &AtomicBuffer, offset: Index, length: Index, header: &Header| {
                 let from = from_reserved(header.reserved_value());
-                // An overwritten header can have any length.
+                // Bounds-check `length`: if Aeron has overwritten the header, it can be any value.
                 let rest = &buffer.as_slice()[offset as usize..];
                 let Some(message) = usize::try_from(length).ok().and_then(|length| rest.get(..length)) else {
                     return;
@@ -350,7 +355,8 @@ impl Socket for AeronSubscriber {
             };
             subscription.poll(&mut take, MAX_MESSAGES_PER_READ)
         };
-        // The end of a term may hold only padding, with messages behind it.
+        // Retry an empty poll once. It may have consumed only the padding at the end of a term buffer, with
+        // messages waiting in the next.
         let shown = match read() {
             0 => read(),
             shown => shown,

@@ -1,4 +1,5 @@
-//! The receiving side of a thread: it reads the rings of other processes, and puts what is for its sockets into their mailboxes.
+//! The receive side of shared memory. Each thread polls the other processes' rings and copies the datagrams
+//! addressed to its sockets into their mailboxes.
 
 use super::peers::Peer;
 use super::segment::Next;
@@ -11,26 +12,26 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// What a thread receives from other processes of its host.
+/// One thread's receiver for shared-memory traffic from other processes on the host.
 #[derive(Debug)]
 pub struct Inbox {
     link: &'static HostLink,
     reader: Arc<Reader>,
-    /// `Some` until the drop.
+    /// The thread's slot and wake-up pipe. Always `Some` until `drop` takes it.
     slot: Option<ReaderSlot>,
     sources: Vec<Source>,
-    /// The version of the list of processes that `sources` has.
+    /// The peer list version from which `sources` was built.
     version: u64,
     mailboxes: OwnMailboxes,
-    /// The state of the registry that `mailboxes` has.
+    /// The socket registry generation from which `mailboxes` was built.
     changes: u64,
     buffer: Vec<u8>,
     pool: DatagramPool,
-    /// Batches that were lost since this thread was too slow.
+    /// How many times a peer overwrote data that this thread had not read yet.
     overruns: u64,
 }
 
-/// A process that is read.
+/// A peer process, and this thread's read position in its ring.
 #[derive(Debug)]
 struct Source {
     peer: Arc<Peer>,
@@ -38,11 +39,11 @@ struct Source {
 }
 
 impl Inbox {
-    /// Opens the inbox of the thread behind `reader`; `None` if this process shares no memory. Call it before
+    /// Opens an inbox for `reader`'s thread, or returns `None` if shared memory is disabled. Call it before
     /// [`in_process::set_reader`].
     ///
     /// # Errors
-    /// The thread's pipe cannot be created. Its sockets then receive through the network.
+    /// Fails if the wake-up pipe cannot be created. The thread's sockets then receive through the network.
     pub fn open(reader: &Arc<Reader>) -> io::Result<Option<Self>> {
         let Some(link) = link() else { return Ok(None) };
         let slot = link.take_reader()?;
@@ -77,7 +78,8 @@ impl Inbox {
         while matches!((&self.slot().pipe).read(&mut bytes), Ok(read) if read == bytes.len()) {}
     }
 
-    /// Puts new datagrams into the mailboxes of this thread's sockets. Returns whether one of them is to be read at once.
+    /// Moves new datagrams into the mailboxes of this thread's sockets. Returns whether any went to a socket
+    /// with wake-ups enabled, which should be read immediately.
     pub fn receive(&mut self) -> bool {
         self.update_sources();
         let mut is_urgent = false;
@@ -152,7 +154,8 @@ impl Inbox {
         }
     }
 
-    /// Called by the thread before it sleeps. False if there may be new datagrams: then it must receive again.
+    /// Call this before the thread sleeps. Returns `false` if new datagrams may have arrived, in which case
+    /// the thread must receive again instead.
     #[must_use]
     pub fn may_sleep(&self) -> bool {
         self.link.own.begin_sleep(self.slot().at);
@@ -164,7 +167,7 @@ impl Inbox {
         may_sleep
     }
 
-    /// Called by the thread when it goes on after [`Inbox::may_sleep`] was true.
+    /// Call this when the thread resumes, if [`Inbox::may_sleep`] returned `true`.
     pub fn awake(&self) {
         self.link.own.end_sleep(self.slot().at);
     }

@@ -1,13 +1,16 @@
-//! Datagrams between the processes of one host, through memory that they share instead of the network.
+//! Delivers datagrams between processes on one host through shared memory instead of the network.
 //!
-//! Each process writes what it sends into a ring in a file of its own ([`segment`]), and the threads of the others read it there
-//! ([`Inbox`]). A thread is woken through a pipe if it sleeps, and not otherwise. The datagrams then take the way of those within
-//! a process ([`in_process`](crate::in_process)), so the streams above see no difference.
+//! Each process writes outgoing datagrams to a ring in its own mapped file ([`segment`]), which other
+//! processes' threads read ([`Inbox`]). A reader is signalled through a pipe only if it is asleep. Received
+//! datagrams go into the [`in_process`](crate::in_process) mailboxes, so the stream layer sees no difference.
 //!
-//! - A group goes this way only while the sockets of all its members are known here, in processes that read this one. Else the
-//!   kernel carries it to all of them, as to other hosts and to programs that do not take part.
-//! - The files are in a directory that only their user can open. That replaces the seals of the network.
-//! - A process holds a lock on its file. If the lock is free, the process has ended, and the others remove what it left.
+//! - A group uses shared memory only while every member's socket is known on this host, in a process that
+//!   reads our ring. Otherwise the kernel delivers to all members, as it does for remote hosts and for
+//!   programs without shared memory.
+//! - The files are in a directory that only the owning user can open, which takes the place of datagram
+//!   authentication.
+//! - Each process holds a lock on its file. A free lock means that the process has exited, and the others
+//!   remove its files.
 
 mod inbox;
 mod peers;
@@ -26,31 +29,31 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-/// Where processes of a host meet.
+/// The parent of the directories in which processes discover each other.
 const ROOT: &str = "/dev/shm";
-/// The directories of all clusters begin with this.
+/// The name prefix of every cluster's directory.
 const PREFIX: &str = "lockstep-";
 
 /// How the processes of a cluster find each other on a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SharedMemoryConfig {
-    /// The same in all processes that are to exchange datagrams, and in no others. It becomes a part of a file's name.
+    /// Processes exchange datagrams only if they use the same name. It becomes part of the directory name.
     pub name: String,
-    /// The groups to carry, each with the number of sockets that receive it in the whole cluster.
+    /// The groups that may use shared memory, each with its cluster-wide number of receiving sockets.
     pub groups: Vec<(SocketAddrV4, usize)>,
 }
 
-/// What this process shares with the others of its host.
+/// This process's shared-memory state: its own segment and the peers that it reads.
 #[derive(Debug)]
 struct HostLink {
     config: SharedMemoryConfig,
     directory: PathBuf,
     token: u64,
     own: OwnSegment,
-    /// Its lock shows that this process lives.
+    /// Holds the file lock that tells peers that this process is alive.
     _lock: File,
     peers: Peers,
-    /// Pipes of threads that have ended. Others take them over.
+    /// The slots and pipes of exited threads, available for reuse.
     free_readers: Mutex<Vec<ReaderSlot>>,
     is_closed: AtomicBool,
 }
@@ -62,18 +65,18 @@ fn link() -> Option<&'static HostLink> {
     LINK.get().filter(|link| !link.is_closed.load(Ordering::Relaxed))
 }
 
-/// The place of a receiving thread in this process's segment, and the pipe that wakes it.
+/// A receiving thread's slot in this process's segment, and the pipe that wakes it.
 #[derive(Debug)]
 struct ReaderSlot {
     at: usize,
     pipe: File,
 }
 
-/// Sockets that are opened from now on exchange datagrams through shared memory with other processes that do the same. Call it
-/// once, and [`in_process::enable`](crate::in_process::enable) too.
+/// Enables shared-memory delivery for sockets opened from now on. Call it once, and also call
+/// [`in_process::enable`](crate::in_process::enable).
 ///
 /// # Errors
-/// The directory or its memory cannot be used. The network then carries all datagrams.
+/// Fails if the directory or segment cannot be set up. All datagrams then use the network.
 pub fn enable(config: SharedMemoryConfig) -> io::Result<()> {
     if LINK.get().is_some() {
         return Ok(());
@@ -93,19 +96,19 @@ pub fn enable(config: SharedMemoryConfig) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes this process's files. Call it at the process's end; other processes do it otherwise.
+/// Removes this process's shared-memory files. Call it on exit; otherwise peers clean them up later.
 pub fn close() {
     if let Some(link) = link() {
         link.is_closed.store(true, Ordering::Relaxed);
         remove_files(&link.directory, link.token);
-        // Other processes may still use it.
+        // Ignore failure: the directory may still hold other processes' files.
         let _ = fs::remove_dir(&link.directory);
     }
 }
 
 impl HostLink {
     fn open(config: SharedMemoryConfig, directory: PathBuf) -> io::Result<Self> {
-        // Another process may remove the directory, as long as it is empty.
+        // Retry, because another process may remove the empty directory before our segment is created in it.
         for _ in 0..10 {
             open_directory(&directory)?;
             let token = rand::random::<u64>().max(1);
@@ -131,7 +134,7 @@ impl HostLink {
         Err(io::Error::other("its directory is removed again and again"))
     }
 
-    /// A place for a thread that receives, with its pipe.
+    /// Allocates a slot and a wake-up pipe for a receiving thread.
     fn take_reader(&self) -> io::Result<ReaderSlot> {
         let mut free = self.free_readers.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(slot) = free.pop() {
@@ -143,7 +146,7 @@ impl HostLink {
                 Err(rustix::io::Errno::EXIST) => continue,
                 other => other?,
             }
-            // Also to write, so that it never has an end.
+            // Open the pipe for writing as well, so that reads never see EOF.
             let options = &mut File::options();
             let nonblocking = i32::try_from(rustix::fs::OFlags::NONBLOCK.bits()).unwrap_or_default();
             let pipe = options.read(true).write(true).custom_flags(nonblocking).open(path)?;
@@ -157,7 +160,7 @@ impl HostLink {
     }
 }
 
-/// The name of a process's segment. Its pipes have a number behind it.
+/// The path of a process's segment. Its pipes use the same path with a numeric suffix.
 fn segment_path(directory: &Path, token: u64) -> PathBuf {
     directory.join(format!("{token:016x}"))
 }
@@ -187,13 +190,14 @@ fn open_directory(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Creates and locks the segment of this process. It gets its name once it is complete.
+/// Creates and locks this process's segment. It is renamed into place only when initialised, so peers never
+/// map a partial one.
 fn create_segment(directory: &Path, token: u64) -> io::Result<(File, OwnSegment)> {
     let path = segment_path(directory, token);
     let unfinished = path.with_extension("new");
     let options = &mut File::options();
     let file = options.read(true).write(true).create_new(true).mode(0o600).open(&unfinished)?;
-    // Another process may look at it at this moment, and lets go of it at once.
+    // Use a blocking lock: another process's liveness probe may hold it briefly.
     file.lock()?;
     let created = fallocate(&file, FallocateFlags::empty(), 0, SEGMENT_LEN)
         .map_err(io::Error::from)
@@ -208,7 +212,7 @@ fn create_segment(directory: &Path, token: u64) -> io::Result<(File, OwnSegment)
     }
 }
 
-/// Removes what processes left in the directories of any cluster of this user.
+/// Removes the files left by exited processes in all of this user's cluster directories.
 fn remove_abandoned(root: &Path) {
     let user = rustix::process::geteuid().as_raw();
     for entry in fs::read_dir(root).into_iter().flatten().flatten() {
@@ -219,7 +223,7 @@ fn remove_abandoned(root: &Path) {
         }
         let directory = entry.path();
         for file in fs::read_dir(&directory).into_iter().flatten().flatten() {
-            // Pipes go with their segment.
+            // Look only at segments. `remove_files` deletes their pipes too.
             let is_segment = token_of(&file.file_name()).is_some()
                 || file.path().extension().is_some_and(|extension| extension == "new");
             if is_segment && File::open(file.path()).is_ok_and(|file| is_abandoned(&file)) {
@@ -227,27 +231,28 @@ fn remove_abandoned(root: &Path) {
                 token.into_iter().for_each(|token| remove_files(&directory, token));
             }
         }
-        // It fails while processes use it.
+        // This fails harmlessly if running processes still have files in the directory.
         let _ = fs::remove_dir(&directory);
     }
 }
 
 /// Whether the process of this segment has ended.
 fn is_abandoned(file: &File) -> bool {
-    // The lock ends with this descriptor's next unlock or close.
+    // The owner holds an exclusive lock while it runs. If our probe gets the lock, release it immediately.
     file.try_lock_shared().is_ok() && file.unlock().is_ok()
 }
 
 fn remove_files(directory: &Path, token: u64) {
     let segment = segment_path(directory, token);
     let pipes = (0..MAX_READERS).map(|reader| pipe_path(directory, token, reader));
-    // The segment last: as long as it is there, others find what else is to be removed.
+    // Remove the segment last, so that if we are interrupted, another process can find it and finish the
+    // cleanup.
     for path in pipes.chain([segment.with_extension("new"), segment]) {
         let _ = fs::remove_file(path);
     }
 }
 
-/// Publishes that a mailbox of this process is read by this thread. Returns the socket's place.
+/// Advertises to peers that thread `reader` receives datagrams for `address`. Returns the socket's slot.
 pub(crate) fn add_socket(address: SocketAddrV4, reader: usize, wakes: bool) -> Option<usize> {
     link()?.own.add_socket(address, reader, wakes)
 }
@@ -260,13 +265,13 @@ pub(crate) fn set_wakes(at: usize, wakes: bool) {
     link().into_iter().for_each(|link| link.own.set_wakes(at, wakes));
 }
 
-/// The sockets of other processes that datagrams to one address reach through shared memory.
+/// The sockets in other processes that receive one address through shared memory.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerSockets(Vec<(Arc<Peer>, PeerSocket)>);
 
 impl PeerSockets {
-    /// Those of an address; `None` if the kernel has to carry its datagrams. `own` is the number of sockets of this process that
-    /// receive it.
+    /// Finds the peer sockets for `to`. Returns `None` unless shared memory reaches every receiver; the
+    /// kernel must then deliver instead. `own` is the number of receiving sockets in this process.
     pub(crate) fn find(to: SocketAddrV4, own: usize) -> Option<Self> {
         let link = link()?;
         let mut sockets = Vec::new();
@@ -291,7 +296,8 @@ impl PeerSockets {
     pub(crate) fn send(&self, from: SocketAddrV4, to: SocketAddrV4, bytes: &[u8], segment_len: usize) {
         let (Some(link), false) = (link(), self.0.is_empty()) else { return };
         link.own.write(from, to, bytes, segment_len);
-        // See `OwnSegment::begin_sleep`.
+        // Pairs with the fence in `OwnSegment::begin_sleep`: either the reader sees this write, or we see
+        // that it is asleep.
         std::sync::atomic::fence(Ordering::SeqCst);
         for (peer, socket) in &self.0 {
             if let Some((reader, sleep)) = peer.segment.sleeper(*socket) {
@@ -318,7 +324,7 @@ mod tests {
         }
         let living = create_segment(&directories[0], 1).unwrap();
         for directory in &directories {
-            // The end of a process closes its files.
+            // Dropping the segment releases its lock, just as a process exit would.
             drop(create_segment(directory, 2).unwrap());
             fs::write(pipe_path(directory, 2, 5), "").unwrap();
             fs::write(segment_path(directory, 3).with_extension("new"), "").unwrap();

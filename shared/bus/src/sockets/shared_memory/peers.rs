@@ -1,4 +1,4 @@
-//! The other processes of this host that take part: found in the directory, dropped when they have ended.
+//! Discovers peer processes by scanning the shared-memory directory, and drops them when they exit.
 
 use super::segment::{MAX_PEERS, MAX_READERS, PeerSegment, SEGMENT_LEN};
 use super::{HostLink, is_abandoned, pipe_path, remove_files, token_of};
@@ -20,9 +20,10 @@ pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 pub(super) struct Peer {
     pub(super) token: u64,
     pub(super) segment: PeerSegment,
-    /// The end of its ring when it was found: what it had sent before was for others.
+    /// The ring's tail when the peer was discovered. Reading starts here, since earlier data was not meant
+    /// for this process.
     pub(super) begins_at: u64,
-    /// It has written something invalid and is not read any more.
+    /// Set when the peer's ring contains invalid data, after which it is no longer read.
     pub(super) is_invalid: AtomicBool,
     file: File,
     readers: [PeerReader; MAX_READERS],
@@ -31,9 +32,9 @@ pub(super) struct Peer {
 /// A thread of another process.
 #[derive(Debug, Default)]
 struct PeerReader {
-    /// Opened when it is woken first; `None` inside: that was not possible.
+    /// The wake-up pipe, opened on first use. Holds `None` if opening failed.
     pipe: OnceLock<Option<File>>,
-    /// The count of the sleep from which it was woken last.
+    /// The thread's sleep counter when we last woke it, used to suppress duplicate wake-ups.
     woken_from: AtomicU64,
 }
 
@@ -55,7 +56,7 @@ impl Peer {
         })
     }
 
-    /// Wakes a thread, once for each of its sleeps.
+    /// Wakes the peer's thread `reader`, at most once per value of its sleep counter.
     pub(super) fn wake(&self, directory: &Path, reader: usize, sleep: u64) {
         let PeerReader { pipe, woken_from } = &self.readers[reader];
         if woken_from.swap(sleep, Ordering::Relaxed) == sleep {
@@ -66,26 +67,27 @@ impl Peer {
             let path = pipe_path(directory, self.token, reader);
             File::options().write(true).custom_flags(nonblocking).open(path).ok()
         });
-        // It fails if the process has ended, or if the pipe is full, and then the thread is awake.
+        // Ignore errors: either the peer has exited, or the pipe is full and the thread is already awake.
         pipe.iter().for_each(|pipe| drop((&*pipe).write(&[1])));
     }
 }
 
-/// The processes that this one reads.
+/// The peer processes whose rings this process reads.
 #[derive(Debug, Default)]
 pub(super) struct Peers {
     all: Mutex<Arc<Vec<Arc<Peer>>>>,
-    /// Counts the changes of the list.
+    /// Incremented whenever the peer list changes.
     version: AtomicU64,
     state: Mutex<SeenState>,
 }
 
-/// What the last check has seen.
+/// State carried from one directory scan to the next.
 #[derive(Debug, Default)]
 struct SeenState {
-    /// The sum of the peers' changes.
+    /// The sum of the peers' change counters.
     changes: u64,
-    /// Processes that cannot be read. The reason is logged once.
+    /// The tokens of peers whose segments are unusable. They are skipped, so each problem is logged only
+    /// once.
     refused: BTreeSet<u64>,
 }
 
@@ -98,7 +100,7 @@ impl Peers {
         self.version.load(Ordering::SeqCst)
     }
 
-    /// Looks for processes that have begun or ended, and for changes of the others' sockets.
+    /// Scans for peers that have started, exited or changed their sockets.
     pub(super) fn update(&self, link: &HostLink) {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let before = self.all();
@@ -127,7 +129,8 @@ impl Peers {
                 processes = now.len(),
                 "other processes of this host are reached through shared memory"
             );
-            // Threads read a process before it learns that it is read.
+            // Give our threads the new list before advertising it, because a peer may switch to shared memory
+            // as soon as it sees that we read its ring.
             *self.all.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(now.clone());
             self.version.fetch_add(1, Ordering::SeqCst);
             link.own.set_peers(now.iter().map(|peer| peer.token));
@@ -140,7 +143,7 @@ impl Peers {
     }
 }
 
-/// Whether a process is to be dropped.
+/// Whether to drop a peer because it has exited or written invalid data. Also removes an exited peer's files.
 fn has_ended(link: &HostLink, peer: &Peer, state: &mut SeenState) -> bool {
     if peer.is_invalid.load(Ordering::Relaxed) {
         tracing::error!(

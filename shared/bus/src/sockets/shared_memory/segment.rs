@@ -1,9 +1,9 @@
-//! The file of one process that the others of its host map: a ring with the datagrams that it has sent, the addresses at which its
-//! sockets receive, and which of its threads sleep.
+//! A process's shared-memory segment, which its peers map read-only. It holds a ring of outgoing datagrams,
+//! the addresses of the process's sockets, and its threads' sleep states.
 //!
-//! Only its owner writes it. The others read it and trust nothing that stands there: each number is checked, and what the owner
-//! has overwritten meanwhile is dropped. So a process that dies or writes nonsense costs the others its own datagrams, and
-//! nothing else.
+//! Only the owner writes. Readers treat the contents as untrusted: they validate every value and, as with a
+//! seqlock, discard data that was overwritten while they copied it. A process that crashes or writes garbage
+//! therefore loses only its own datagrams.
 
 use memory::shared::{ObservedWords, SharedWords, WORD_LEN};
 use std::fs::File;
@@ -14,41 +14,44 @@ use std::sync::{Mutex, PoisonError};
 
 /// The first word. Its last character is the version of this layout.
 const MAGIC: u64 = u64::from_le_bytes(*b"LOCKSHM1");
-/// The most threads of a process that receive.
+/// The maximum number of receiving threads per process.
 pub(super) const MAX_READERS: usize = 16;
-/// The most processes that one reads.
+/// The maximum number of peers whose rings one process reads.
 pub(super) const MAX_PEERS: usize = 64;
-/// The most receiving sockets of a process. Further ones receive through the network.
+/// The maximum number of receiving sockets of a process. Further ones receive through the network.
 const MAX_SOCKETS: usize = 256;
-/// Words of a cache line.
+/// The number of words in a cache line.
 const LINE: usize = 8;
 
-/// The places of the words.
+/// The word offset of the owner's token. The following offsets into the segment are also in words.
 const TOKEN: usize = 1;
-/// Counts the changes of sockets and peers.
+/// The offset of a counter that increases whenever the socket or peer table changes.
 const CHANGES: usize = 2;
-/// The end of the last datagram in the ring, in words since the beginning, and what may be overwritten by the next one.
+/// The offsets of the ring's two write positions, which count words since creation. `TAIL` is the end of the
+/// last complete batch; `RESERVED` is the end of the batch being written.
 const TAIL: usize = LINE;
 const RESERVED: usize = LINE + 1;
 const PEERS: usize = 2 * LINE;
-/// One line for each thread: a count that is odd while it sleeps.
+/// The offset of the sleep counters, one cache line per thread. A counter is odd while its thread sleeps.
 const SLEEPS: usize = PEERS + MAX_PEERS;
-/// Two words for each socket: its address, and its thread with [`WAKES`].
+/// The offset of the socket table. Each entry has two words: the address, and the reader's slot combined with
+/// [`WAKES`].
 const SOCKETS: usize = SLEEPS + MAX_READERS * LINE;
 const RING: usize = (SOCKETS + 2 * MAX_SOCKETS).next_multiple_of(512);
-/// Length of the ring in words: 4 MiB. A reader that is further behind has lost datagrams, and requests them again.
+/// Length of the ring in words: 4 MiB. A reader that is further behind has lost datagrams, and requests them
+/// again.
 const RING_WORDS: usize = (4 << 20) / WORD_LEN;
 /// Length of the file in bytes.
 pub(super) const SEGMENT_LEN: u64 = ((RING + RING_WORDS) * WORD_LEN) as u64;
 
-/// In the second word of a socket: a datagram for it wakes its thread.
+/// A flag in a socket entry's second word: datagrams for this socket wake its thread.
 const WAKES: u64 = 1 << 32;
-/// In the first word of a socket: it exists.
+/// A flag in a socket entry's first word: the entry is in use.
 const IS_OPEN: u64 = 1 << 63;
 
-/// Words before the bytes of a batch: its length and that of a datagram, the receiver, the sender.
+/// The number of header words per batch: the batch and datagram lengths, the destination, and the sender.
 const BATCH_HEADER: usize = 3;
-/// The most bytes of a batch.
+/// The maximum number of bytes of a batch.
 const MAX_BATCH_LEN: usize = crate::mold::MAX_UDP_PAYLOAD;
 
 fn pack(address: SocketAddrV4) -> u64 {
@@ -84,7 +87,8 @@ impl OwnSegment {
         self.word(CHANGES).fetch_add(1, Ordering::Release);
     }
 
-    /// Appends datagrams of `segment_len` bytes each; the last one may be shorter. Longer batches than a socket takes are dropped.
+    /// Appends a batch of `segment_len`-byte datagrams; the last may be shorter. Drops a batch that exceeds
+    /// the maximum UDP payload.
     pub(super) fn write(&self, from: SocketAddrV4, to: SocketAddrV4, bytes: &[u8], segment_len: usize) {
         if bytes.len() > MAX_BATCH_LEN {
             return;
@@ -94,7 +98,8 @@ impl OwnSegment {
         let ring = &words[RING..];
         let begin = words[TAIL].load(Ordering::Relaxed);
         let end = begin + (BATCH_HEADER + bytes.len().div_ceil(WORD_LEN)) as u64;
-        // Before anything is overwritten, so that a reader that has copied some of it sees that.
+        // Publish the reservation before writing, so that a reader copying the old contents can detect the
+        // overwrite.
         words[RESERVED].store(end, Ordering::Relaxed);
         fence(Ordering::Release);
         let header = [bytes.len() as u64 | (segment_len.max(1) as u64) << 32, pack(to), pack(from)];
@@ -103,7 +108,7 @@ impl OwnSegment {
             ring[at].store(word, Ordering::Relaxed);
             at = (at + 1) % RING_WORDS;
         }
-        // The bytes may go on at the beginning of the ring.
+        // The payload may wrap around the end of the ring.
         let (first, rest) = bytes.split_at(bytes.len().min((RING_WORDS - at) * WORD_LEN));
         for (part, at) in [(first, at), (rest, 0)] {
             for (word, chunk) in ring[at..].iter().zip(part.chunks(WORD_LEN)) {
@@ -115,7 +120,7 @@ impl OwnSegment {
         words[TAIL].store(end, Ordering::Release);
     }
 
-    /// Publishes a socket of the thread `reader`. Returns its place; `None` if there is no room.
+    /// Advertises a socket that thread `reader` reads. Returns its slot, or `None` if the table is full.
     pub(super) fn add_socket(&self, address: SocketAddrV4, reader: usize, wakes: bool) -> Option<usize> {
         let _writing = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let is_free = |at: &usize| self.word(SOCKETS + 2 * at).load(Ordering::Relaxed) == 0;
@@ -147,20 +152,20 @@ impl OwnSegment {
         self.count_change();
     }
 
-    /// Called by a thread before it sleeps, which then looks for datagrams once more: either it finds a new one, or the sender
-    /// sees that it has to be woken.
+    /// Marks a thread as asleep. The thread must then check for datagrams once more. This prevents a lost
+    /// wake-up: either the thread sees a new datagram, or the sender sees the mark.
     pub(super) fn begin_sleep(&self, reader: usize) {
         self.word(SLEEPS + reader * LINE).fetch_add(1, Ordering::SeqCst);
         fence(Ordering::SeqCst);
     }
 
-    /// Called by the thread when it goes on.
+    /// Marks a thread as awake again.
     pub(super) fn end_sleep(&self, reader: usize) {
         self.word(SLEEPS + reader * LINE).fetch_add(1, Ordering::Relaxed);
     }
 }
 
-/// The place in the ring of a position.
+/// Converts a monotonic position to an index into the ring.
 const fn place(position: u64) -> usize {
     (position % RING_WORDS as u64) as usize
 }
@@ -180,9 +185,9 @@ pub(super) enum Next {
     Empty,
     /// A batch, whose bytes are in the buffer.
     Batch(BatchHeader),
-    /// The reader was so far behind that the owner has overwritten what it had not read. It goes on behind that.
+    /// The writer lapped the reader and overwrote unread data. The cursor skips to the current tail.
     Overrun,
-    /// The owner writes no valid batches.
+    /// The ring's contents are malformed.
     Invalid,
 }
 
@@ -211,27 +216,27 @@ impl PeerSegment {
         Ok(Self(words))
     }
 
-    /// Counts the changes of its sockets and peers.
+    /// A counter that increases whenever the peer's socket table or peer list changes.
     pub(super) fn changes(&self) -> u64 {
         let changes = self.0.load(CHANGES);
         fence(Ordering::Acquire);
         changes
     }
 
-    /// Whether it reads the process with this token.
+    /// Whether this peer reads the ring of the process identified by `token`.
     pub(super) fn reads(&self, token: u64) -> bool {
         (0..MAX_PEERS).any(|at| self.0.load(PEERS + at) == token)
     }
 
-    /// Its sockets with this address.
+    /// The peer's sockets that receive `address`.
     pub(super) fn sockets(&self, address: SocketAddrV4) -> impl Iterator<Item = PeerSocket> {
         let address = pack(address);
         let found = (0..MAX_SOCKETS).filter(move |at| self.0.load(SOCKETS + 2 * at) == address);
         found.map(move |at| PeerSocket { at, address })
     }
 
-    /// The thread to wake for a datagram that was written before, and the count of its sleep; `None` if it is awake, or if the
-    /// socket wakes no thread.
+    /// Returns the slot and sleep counter of the thread to wake after writing a datagram for `socket`.
+    /// Returns `None` if the thread is awake, or the socket is closed or has wake-ups disabled.
     pub(super) fn sleeper(&self, socket: PeerSocket) -> Option<(usize, u64)> {
         let (address, reader) =
             (self.0.load(SOCKETS + 2 * socket.at), self.0.load(SOCKETS + 2 * socket.at + 1));
@@ -243,14 +248,14 @@ impl PeerSegment {
         (sleep % 2 == 1).then_some((reader_at, sleep))
     }
 
-    /// The end of the last datagram.
+    /// The ring position just past the last complete batch.
     pub(super) fn tail(&self) -> u64 {
         let tail = self.0.load(TAIL);
         fence(Ordering::Acquire);
         tail
     }
 
-    /// Reads the next batch behind `cursor` into `buffer`, and moves the cursor.
+    /// Copies the batch at `cursor` into `buffer` and advances the cursor.
     pub(super) fn read(&self, cursor: &mut u64, buffer: &mut Vec<u8>) -> Next {
         let tail = self.tail();
         if tail == *cursor {
@@ -276,7 +281,8 @@ impl PeerSegment {
             self.0.copy(RING, words.saturating_sub(in_ring), buffer);
             buffer.truncate(len);
         }
-        // What was copied counts only if the owner had not begun to overwrite it.
+        // Seqlock-style validation: discard the copy if the writer has started to overwrite this part of the
+        // ring.
         fence(Ordering::Acquire);
         if self.0.load(RESERVED).wrapping_sub(begin) > RING_WORDS as u64 {
             return Next::Overrun;
@@ -354,7 +360,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { cases: 16, ..ProptestConfig::default() })]
 
-        /// Batches of all lengths, over the end of the ring too, arrive as they were written.
+        /// Batches of any length arrive intact, including those that wrap around the ring.
         #[test]
         fn batches_arrive_whole_and_in_order(lengths in prop::collection::vec(0..MAX_BATCH_LEN, 80..150)) {
             let (own, other) = segments();
@@ -369,7 +375,8 @@ mod tests {
             prop_assert_eq!(other.read(&mut cursor, &mut buffer), Next::Empty);
         }
 
-        /// With any bytes in the memory of another process, reading it ends, and gives nothing that is longer than a batch.
+        /// Whatever garbage a peer's segment contains, reading terminates and never yields more than
+        /// `MAX_BATCH_LEN` bytes.
         #[test]
         fn nonsense_in_the_ring_does_no_harm(
             words in prop::collection::vec(any::<u64>(), 64),

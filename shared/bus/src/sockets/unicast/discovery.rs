@@ -1,4 +1,4 @@
-//! Exchanges announcements with the other processes of a cluster, in a thread of its own.
+//! The background thread that exchanges group membership announcements with the cluster's other processes.
 
 use super::UnicastConfig;
 use crate::directory::{Directory, Membership, QUICK_INTERVAL};
@@ -14,22 +14,23 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 use wire::{Nanos, NodeId};
 
-/// More than the longest announcement with its seal, in bytes.
+/// A buffer size that fits the longest announcement and its authentication trailer.
 const MAX_DATAGRAM: usize = 1_024;
-/// Announcements are sealed for this port, since one goes to many. No other datagram has it.
+/// The placeholder destination port with which announcements are authenticated, since the same bytes go to
+/// many ports. No other datagram uses port 0.
 const SEALED_PORT: u16 = 0;
 const TICK: Duration = Duration::from_nanos(QUICK_INTERVAL.0);
 
-/// The announcements of this process, and what it has learned from those of others.
+/// Announces this process's group memberships and tracks those of its peers.
 #[derive(Debug)]
 pub(super) struct Discovery {
     config: &'static UnicastConfig,
     host: Ipv4Addr,
     socket: Arc<UdpSocket>,
     directory: Mutex<Directory>,
-    /// [`Directory::changes`], for senders.
+    /// A copy of [`Directory::changes`] that senders can read without locking.
     changes: AtomicU64,
-    /// The time for which the thread has run, in nanoseconds.
+    /// The directory's clock: how long the discovery thread has run, in nanoseconds, excluding long pauses.
     now: AtomicU64,
     sealer: Mutex<Option<DatagramSealer>>,
 }
@@ -67,7 +68,8 @@ impl Discovery {
         Ok(discovery)
     }
 
-    /// The address at which this process listens. The others send to the one that its announcements come from.
+    /// The address at which this process listens. The others send to the one that its announcements come
+    /// from.
     pub(super) const fn host(&self) -> Ipv4Addr {
         self.host
     }
@@ -92,7 +94,7 @@ impl Discovery {
         AnnouncedMembership { discovery: self, membership }
     }
 
-    /// Changes the directory, and sends an announcement if one is due then.
+    /// Applies `change` to the directory, then sends an announcement if one is due.
     fn change(&self, change: impl FnOnce(&mut Directory)) {
         let mut directory = lock(&self.directory);
         change(&mut directory);
@@ -124,7 +126,7 @@ impl Drop for Discovery {
     }
 }
 
-/// The thread. It ends with the last user of the discovery.
+/// The discovery thread's main loop. It exits when the last reference to the `Discovery` is dropped.
 #[expect(clippy::disallowed_methods, reason = "the directory gets the time as an input")]
 fn receive(discovery: &Weak<Discovery>, socket: &UdpSocket, mut verifier: Option<DatagramVerifier>) {
     let (mut buffer, mut before, mut now, mut rejected) =
@@ -132,7 +134,7 @@ fn receive(discovery: &Weak<Discovery>, socket: &UdpSocket, mut verifier: Option
     loop {
         let received = socket.recv_from(&mut buffer);
         let Some(discovery) = discovery.upgrade() else { return };
-        // A pause of this process is no silence of the others.
+        // Cap each clock step, so that a pause of this process does not make healthy peers time out.
         let instant = Instant::now();
         now.0 += (instant - std::mem::replace(&mut before, instant)).min(2 * TICK).as_nanos() as u64;
         discovery.now.store(now.0, Ordering::Relaxed);

@@ -1,11 +1,12 @@
-//! Sends one batch of datagrams to many addresses with one `sendmmsg`. No safe wrapper takes the length of segments without allocating.
+//! Sends one batch of datagrams to many addresses with a single `sendmmsg`. It calls libc directly, because
+//! no safe wrapper can pass the GSO segment length without allocating.
 #![allow(unsafe_code)] // the system call
 
 use std::net::{SocketAddrV4, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::ptr;
 
-/// The most addresses of one call.
+/// The maximum number of destinations per system call.
 const MAX_ADDRESSES: usize = 16;
 
 /// The control message `UDP_SEGMENT`: the kernel splits the bytes into datagrams of this length.
@@ -15,8 +16,8 @@ struct SegmentLength {
     length: u16,
 }
 
-/// Sends the bytes to the first of these addresses, and returns to how many. The kernel stops at the first one that fails, so 0 means
-/// that the first one has.
+/// Sends `bytes` to the addresses in `to`, in order and up to `MAX_ADDRESSES`, and returns how many sends
+/// succeeded. The kernel stops at the first failure, so 0 means that `to[0]` failed.
 pub(crate) fn send_to_each(
     socket: &UdpSocket,
     bytes: &[u8],
@@ -24,7 +25,7 @@ pub(crate) fn send_to_each(
     to: &[SocketAddrV4],
 ) -> usize {
     let to = &to[..to.len().min(MAX_ADDRESSES)];
-    // SAFETY: these structures of C hold only numbers and pointers, for which zero is valid.
+    // SAFETY: these C structs contain only integers and raw pointers, for which all-zero bytes are valid.
     let (mut names, mut messages, mut segments): (
         [libc::sockaddr_in; MAX_ADDRESSES],
         [libc::mmsghdr; MAX_ADDRESSES],
@@ -49,8 +50,9 @@ pub(crate) fn send_to_each(
             header.msg_controllen = size_of::<SegmentLength>() as _;
         }
     }
-    // SAFETY: the first `to.len()` messages point to `names`, `contents`, `bytes` and `segments` with their true lengths, and all of these
-    // outlive the call. The kernel only reads them, and writes `msg_len` of each message. The socket is borrowed, so it stays open.
+    // SAFETY: the first `to.len()` messages point to `names`, `contents`, `bytes` and `segments` with their
+    // true lengths, and all of these outlive the call. The kernel only reads them, and writes `msg_len` of
+    // each message. The socket is borrowed, so it stays open.
     let sent =
         unsafe { libc::sendmmsg(socket.as_raw_fd(), messages.as_mut_ptr(), to.len() as libc::c_uint, 0) };
     usize::try_from(sent).unwrap_or(0)

@@ -1,4 +1,5 @@
-//! Groups in a network without multicast: a datagram to a group is sent to each of its members. The group's address is only a name then.
+//! Emulates groups on networks without multicast by sending each datagram to every member. The group's
+//! address then serves only as an identifier.
 //!
 //! ```text
 //! protocol/directory   the announcements, and the members that follow from them: no I/O
@@ -27,15 +28,16 @@ pub(crate) use fan_out::send_to_each;
 pub struct UnicastConfig {
     /// The cluster's id. Announcements of other clusters are ignored.
     pub cluster: u64,
-    /// The key that seals announcements.
+    /// The key that authenticates announcements.
     pub key: Option<Key>,
-    /// Where the process of each node may receive announcements. An address can be an alias ([`seal::names`]).
+    /// The addresses at which each node's process may be listening for announcements. An address can be an
+    /// alias ([`seal::names`]).
     pub nodes: Vec<(NodeId, SocketAddr)>,
-    /// Members that announce nothing: a group, and where it is sent.
+    /// Static members that do not announce themselves, as `(group, member address)` pairs.
     pub fixed_members: Vec<(SocketAddrV4, SocketAddrV4)>,
 }
 
-/// A cluster's network without multicast. A process has one for each configuration.
+/// A handle on a cluster's multicast emulation. Within a process, equal configurations share one instance.
 #[derive(Clone, Copy, Debug)]
 pub struct Unicast(&'static Network);
 
@@ -47,18 +49,18 @@ struct Network {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The address for announcements and the nodes of this process; `None` in a console.
+    /// This process's announcement address and the nodes that it runs; `None` in a console.
     served: Option<(SocketAddrV4, Vec<NodeId>)>,
-    /// A console leaves with its last socket.
+    /// A weak reference, so that a console stops discovery when its last socket closes.
     running: Weak<Discovery>,
-    /// A process with nodes keeps its port while they are restarted.
+    /// Keeps discovery alive in a process that runs nodes, so that its port stays bound while they restart.
     kept: Option<Arc<Discovery>>,
 }
 
 static NETWORKS: Mutex<Vec<&'static Network>> = Mutex::new(Vec::new());
 
 impl Unicast {
-    /// The network with this configuration. Nothing is opened before the first socket that uses it.
+    /// Returns the shared instance for `config`. Discovery starts lazily, with the first socket that uses it.
     #[must_use]
     pub fn of(config: UnicastConfig) -> Self {
         let mut networks = lock(&NETWORKS);
@@ -70,7 +72,8 @@ impl Unicast {
         }))
     }
 
-    /// This process runs these nodes, and receives announcements at this address. Call it before a socket is opened.
+    /// Declares that this process runs `nodes` and listens for announcements at `address`. Call it before
+    /// opening any socket.
     pub fn serve(self, address: SocketAddrV4, nodes: Vec<NodeId>) {
         lock(&self.0.state).served = Some((address, nodes));
     }
@@ -88,14 +91,15 @@ impl Unicast {
         Ok(running)
     }
 
-    /// The members to which a socket with these options sends. Those of this process are among them if `includes_own`.
+    /// Creates a sender's cache of group members. It includes members in this process only if `includes_own`
+    /// is set.
     pub(crate) fn members(self, options: &SocketOptions, includes_own: bool) -> Result<Members, BusError> {
         let (discovery, addresses) = (self.discovery(options)?, Vec::with_capacity(MAX_PEERS));
         Ok(Members { discovery, includes_own, listed: None, addresses })
     }
 
-    /// Makes this process a member of a group. `open` gets the address at which it should receive the group and whether the process
-    /// runs nodes, and returns what it has opened with its port.
+    /// Joins a group and announces the membership. `open` is given the preferred address and whether this
+    /// process runs nodes. It returns the opened receiver and the port actually used.
     pub(crate) fn join<T>(
         self,
         group: SocketAddrV4,
@@ -123,18 +127,19 @@ impl Hash for Unicast {
     }
 }
 
-/// A sender's copy of the members of a group. It takes a lock only after they have changed.
+/// A sender's cached list of a group's members. Refreshing it takes a lock only if the membership has
+/// changed.
 #[derive(Debug)]
 pub(crate) struct Members {
     discovery: Arc<Discovery>,
     includes_own: bool,
-    /// The group of `addresses`, and the number of changes that they include.
+    /// The group and the directory change count for which `addresses` is valid.
     listed: Option<(SocketAddrV4, u64)>,
     addresses: Vec<SocketAddrV4>,
 }
 
 impl Members {
-    /// Lists the present members of a group. Returns whether the list may have changed.
+    /// Refreshes the cached members of `group`. Returns whether the list may have changed.
     pub(crate) fn update(&mut self, group: SocketAddrV4) -> bool {
         let present = Some((group, self.discovery.changes()));
         if self.listed == present {
@@ -148,7 +153,7 @@ impl Members {
         true
     }
 
-    /// The members at the last update, each once.
+    /// The distinct member addresses as of the last update.
     pub(crate) fn addresses(&self) -> &[SocketAddrV4] {
         &self.addresses
     }

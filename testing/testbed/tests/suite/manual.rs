@@ -187,7 +187,7 @@ fn resolve(words: &[String]) -> Option<(Program, Vec<String>)> {
             Some((Program::Binary(arguments.get(package)?.clone()), arguments[end..].to_vec()))
         }
         // The name of a crate, which the script looks up.
-        "scripts/test" if second.is_some_and(|word| !["cores", "planted"].contains(&word)) => None,
+        "scripts/test" if second.is_some_and(|word| !["changed", "cores", "planted", "slow"].contains(&word)) => None,
         "scripts/demo" => lockstep("demo", arguments),
         "scripts/chaos" => {
             let arguments: Vec<_> = arguments.iter().filter(|word| *word != "--lab").cloned().collect();
@@ -196,7 +196,7 @@ fn resolve(words: &[String]) -> Option<(Program, Vec<String>)> {
         "scripts/bench" => match second? {
             // Benchmarks of cargo.
             "day" | "ledger" | "matching" | "raise-limit" | "replay" => None,
-            script @ ("all" | "judge" | "reconcile" | "release") => {
+            script @ ("all" | "edit" | "judge" | "reconcile" | "release") => {
                 Some((Program::Script(format!("scripts/bench.d/{script}")), arguments[1..].to_vec()))
             }
             _ => lockstep("bench", arguments),

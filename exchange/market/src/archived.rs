@@ -7,8 +7,8 @@ use archive::{EarlierArchive, link_archive};
 use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
 use rustix::io::Errno;
 use std::fs::{File, OpenOptions};
-use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
+use std::io::{self, BufReader, ErrorKind, Read, Seek};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use wire::Nanos;
 
@@ -18,6 +18,8 @@ pub const ARCHIVE: &str = "archive";
 const BLOCK_LEN: u64 = 64 << 10;
 /// Bytes that are copied at once.
 const COPIED_LEN: u64 = 1 << 20;
+/// A record's time is not credible if it is this much later than the last write to its file.
+const MAX_CLOCK_LEAD: Nanos = Nanos(86_400 * Nanos::SECOND.0);
 
 /// Records of fixed length in the order of their times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -137,25 +139,37 @@ fn copy(from: &File, to: &Path, begin: u64, end: u64) -> io::Result<()> {
 
 /// Removes the records before a time from a file of such records.
 ///
+/// Every record is read before it is removed. A binary search would take one damaged record for the age of all
+/// records before it, and a page of zeros could then delete half of a young history.
+///
 /// # Errors
 /// As of [`remove_beginning`].
 pub fn remove_records(path: &Path, records: TimedRecords, before: Nanos) -> io::Result<()> {
     let file = File::open(path)?;
-    let (mut low, mut high) =
-        (first_kept(&file)?.div_ceil(records.len), file.metadata()?.len() / records.len);
-    while low < high {
-        let middle = low + (high - low) / 2;
-        let mut time = [0; 8];
-        file.read_exact_at(&mut time, middle * records.len + records.time_at)?;
-        if Nanos(u64::from_le_bytes(time)) < before { low = middle + 1 } else { high = middle }
+    let metadata = file.metadata()?;
+    let written = u64::try_from(metadata.mtime()).map_or(u64::MAX, |at| at.saturating_mul(Nanos::SECOND.0));
+    let first = first_kept(&file)?.div_ceil(records.len);
+    let mut reader = BufReader::with_capacity(BLOCK_LEN as usize, file);
+    reader.seek(io::SeekFrom::Start(first * records.len))?;
+    let (mut record, mut old_end) = (vec![0; records.len as usize], first);
+    for number in first..metadata.len() / records.len {
+        reader.read_exact(&mut record)?;
+        let time = record[records.time_at as usize..].first_chunk().ok_or(ErrorKind::InvalidInput)?;
+        // A record without a credible time is removed only if an old record follows it. It may be damaged,
+        // be a placeholder, or date from a clock that ran ahead.
+        match u64::from_le_bytes(*time) {
+            0 => {}
+            time if time < before.0 => old_end = number + 1,
+            time if time > written.saturating_add(MAX_CLOCK_LEAD.0) => {}
+            _ => break,
+        }
     }
-    remove_beginning(path, low * records.len)
+    remove_beginning(path, old_end * records.len)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::os::unix::fs::MetadataExt;
 
     const RECORDS: TimedRecords = TimedRecords { len: 24, time_at: 8 };
 
@@ -199,6 +213,22 @@ mod tests {
                 assert!(found[from..] == all[from..]);
             }
             assert!(blocks * 512 < all.len() as u64 / 2, "the disk has room again");
+        }
+    }
+
+    #[test]
+    fn damage_neither_removes_young_records_nor_keeps_old_ones() {
+        // The damaged page is in the middle. As a time, its bytes read as 0, as old, or as the far future.
+        for damage in [0, 1, u64::MAX] {
+            let dir = tempfile::tempdir().expect("a directory");
+            let (path, mut all) = (dir.path().join("trades-1"), records(100_000));
+            all[1_198_080..][..4_096].as_chunks_mut().0.fill(damage.to_le_bytes());
+            std::fs::write(&path, &all).expect("it is written");
+            for before in [100, 700_000] {
+                remove_records(&path, RECORDS, Nanos(before)).expect("they are removed");
+                let expected = before / 10 * RECORDS.len / BLOCK_LEN * BLOCK_LEN;
+                assert_eq!(first_readable(&path).expect("it is known"), expected, "{damage}");
+            }
         }
     }
 

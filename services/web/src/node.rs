@@ -441,7 +441,7 @@ impl EventHandler {
                 .iter()
                 .for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
             if is_current {
-                self.conflator.record(&change);
+                self.conflator.record(event.header().outbound, &change);
             }
         }
         self.has_history_due |= state.history.is_due()

@@ -1,5 +1,5 @@
-//! Turns events into updates of the channels. Changes are conflated: each channel gets a limited number of
-//! updates a second.
+//! Turns events into updates of the channels. Books, tickers and candles are conflated, so each gets a limited
+//! number of updates a second. Trades are batched, but never dropped.
 
 use super::channel::SnapshotFn;
 use super::phases::PublishedPhases;
@@ -15,13 +15,14 @@ use serde::Serialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
-use wire::{InstrumentId, Nanos, Qty};
+use wire::{InstrumentId, Nanos, Outbound, Qty};
 
 /// The levels of each side in a book channel.
 pub(crate) const DEPTH: usize = 50;
 /// The trades in a snapshot.
 const SNAPSHOT_TRADES: usize = 50;
-/// The most trades of an instrument in one update. Of more, the oldest are left out.
+/// The most trades of an instrument in one update. More are split over several updates, because
+/// WebSocket clients limit the size of a message.
 const MAX_TRADES: usize = 500;
 /// The interval between two updates. It is short enough for people, and programs get every result.
 const MIN_INTERVAL: Nanos = Nanos::from_millis(20);
@@ -30,7 +31,8 @@ const MIN_INTERVAL: Nanos = Nanos::from_millis(20);
 pub(crate) struct FeedConflator {
     /// Instruments whose book has changed.
     books: BTreeSet<InstrumentId>,
-    trades: BTreeMap<InstrumentId, Vec<market::Trade>>,
+    /// The new trades of each instrument, with the numbers of their events.
+    trades: BTreeMap<InstrumentId, Vec<(Outbound, market::Trade)>>,
     /// Channels whose subscribers read a log, and that have new records.
     logs: BTreeSet<Topic>,
     phases: PublishedPhases,
@@ -83,7 +85,7 @@ impl FeedConflator {
     }
 
     /// Records the changes of an event.
-    pub(crate) fn record(&mut self, change: &Change) {
+    pub(crate) fn record(&mut self, event: Outbound, change: &Change) {
         match change.touched {
             Touched::Nothing => {}
             Touched::Levels { instrument, .. } | Touched::Whole(instrument) => {
@@ -91,11 +93,7 @@ impl FeedConflator {
             }
         }
         if let Some(trade) = change.trade {
-            let trades = self.trades.entry(trade.instrument).or_default();
-            if trades.len() == MAX_TRADES {
-                trades.remove(0);
-            }
-            trades.push(trade);
+            self.trades.entry(trade.instrument).or_default().push((event, trade));
         }
     }
 
@@ -264,17 +262,28 @@ fn candles_snapshot(
 
 fn publish_trades(
     instrument: InstrumentId,
-    trades: &[market::Trade],
+    trades: &[(Outbound, market::Trade)],
     seq: u64,
     state: &ExchangeState,
     channels: &Channels,
 ) {
     let (symbol, decimals) = names(state, instrument);
     let channel = channels.channel(Topic::Trades(instrument));
-    let update: Vec<_> = trades.iter().map(|trade| Trade::of(trade, decimals)).collect();
-    let message = json!({ "channel": "trades", "symbol": symbol, "seq": seq, "trades": update });
-    let newest = state.market.recent_trades().of(instrument).take(SNAPSHOT_TRADES).copied().collect();
-    channels.publish(&channel, seq, &text(&message), trades_snapshot(instrument, newest, seq, state));
+    let mut batches = trades.chunks(MAX_TRADES).peekable();
+    while let Some(batch @ [.., (last_event, _)]) = batches.next() {
+        // A client may subscribe between two batches, so each has a snapshot that ends where the batch does.
+        let (seq, newest) = match batches.peek() {
+            Some(_) => {
+                (last_event.0, batch.iter().rev().take(SNAPSHOT_TRADES).map(|(_, trade)| *trade).collect())
+            }
+            None => {
+                (seq, state.market.recent_trades().of(instrument).take(SNAPSHOT_TRADES).copied().collect())
+            }
+        };
+        let update: Vec<_> = batch.iter().map(|(_, trade)| Trade::of(trade, decimals)).collect();
+        let message = json!({ "channel": "trades", "symbol": symbol, "seq": seq, "trades": update });
+        channels.publish(&channel, seq, &text(&message), trades_snapshot(instrument, newest, seq, state));
+    }
 }
 
 fn publish_candles(instrument: InstrumentId, seq: u64, state: &ExchangeState, channels: &Channels) {

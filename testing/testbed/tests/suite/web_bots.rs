@@ -245,6 +245,25 @@ fn a_snapshot_has_thousands_of_open_orders() {
 }
 
 #[test]
+fn the_trades_channel_has_every_trade_of_a_large_order() {
+    const ORDERS: usize = 1_200;
+    let Exchange { cluster, traders, _alone } = exchange(1, HIGH_RATES);
+    place_many(&traders[0], &buy("10.00", "1"), ORDERS);
+    let mut stream = WebSocketClient::open(traders[0].address);
+    stream.send(&json!({ "subscribe": "trades", "symbol": "AMZN" }));
+    let (mut seq, mut trades) = (next_message(&mut stream)["seq"].clone(), BTreeSet::new());
+    place(&traders[0], &sell("10.00", &ORDERS.to_string()));
+    while trades.len() < ORDERS {
+        let update = next_message(&mut stream);
+        assert_eq!(std::mem::replace(&mut seq, update["seq"].clone()), update["after"]);
+        for trade in update["trades"].as_array().unwrap() {
+            assert!(trades.insert(trade["id"].to_string()), "{trade} came twice");
+        }
+    }
+    cluster.stop();
+}
+
+#[test]
 fn after_continues_seq_in_every_channel() {
     let Exchange { cluster, traders, _alone } = exchange(1, HIGH_RATES);
     let trader = &traders[0];

@@ -23,7 +23,8 @@ const ELECTION_SPREAD: u32 = 2;
 const HEARTBEATS_PER_ELECTION: u32 = 5;
 
 const SHUT_OUT: &str = "a restore lies between this supervisor's data and another one's, and it has met no leader. If this host missed the \
-    restore, stop it, and restore it from the same backup or empty its data directory";
+    restore, stop it, move everything out of its data directory, and start it again. It then copies what it needs from the others, \
+    which keep running";
 
 /// Runs a supervisor in this thread until its process is asked to stop.
 ///

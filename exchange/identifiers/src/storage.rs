@@ -166,6 +166,10 @@ impl IdFile for DiskFile {
     fn read_cached(&self, to: &mut [u8], from: u64) -> io::Result<()> {
         match preadv2(&self.file, &mut [IoSliceMut::new(to)], from, ReadWriteFlags::NOWAIT) {
             Ok(read) if read == to.len() => Ok(()),
+            // A truncated file also reads short. Waiting for its pages would never end.
+            Ok(_) if self.file.metadata()?.len() < from + to.len() as u64 => {
+                Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file has been truncated"))
+            }
             // A page of it is missing, or all of them are.
             Ok(_) | Err(Errno::AGAIN) => {
                 fadvise(&self.file, from, NonZeroU64::new(to.len() as u64), Advice::WillNeed)?;
@@ -181,6 +185,18 @@ impl IdFile for DiskFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_that_is_truncated_while_open_is_damaged_and_not_loading() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut file = Directory::open(directory.path()).unwrap().create("a").unwrap();
+        file.append(&[7; 8_192]).unwrap();
+        for length in [6_000, 0] {
+            file.file.set_len(length).unwrap();
+            let error = file.read_cached(&mut [0; 4_096], 4_096).unwrap_err();
+            assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
+        }
+    }
 
     #[test]
     fn a_directory_has_one_user_at_a_time() {

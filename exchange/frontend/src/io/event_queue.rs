@@ -108,6 +108,13 @@ pub(super) struct EventReceiver {
 }
 
 impl EventReceiver {
+    /// Whether the events passed so far prove that an index at `applied` belongs to a history that was given
+    /// up. Epochs never fall within one history, so no event up to the index's last can have a later epoch.
+    /// The loggers cannot reveal this while their journals are still shorter than the index.
+    pub(super) fn contradicts(&self, applied: AppliedEvents) -> bool {
+        self.continues.is_some_and(|seen| seen.last <= applied.last && seen.cause.epoch > applied.cause.epoch)
+    }
+
     /// The number of events in the shared queue.
     pub(super) fn waiting(&self) -> usize {
         self.shared.events.lock().unwrap_or_else(PoisonError::into_inner).len()

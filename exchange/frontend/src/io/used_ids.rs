@@ -3,6 +3,9 @@
 //!
 //! It consumes the committed events that the gateway receives, and fetches any missing ones from the loggers.
 //! The gateway keeps running if the index fails: engines then rely on the ids that they hold in memory.
+//!
+//! An index found on disk answers no lookup until its last event has been compared with the cluster's. If
+//! this host missed a restore, the index would confirm transfers that were lost and overlook new ones.
 
 use super::event_queue::{EventReceiver, EventSender, event_queue};
 use super::index_backlog::IndexBacklog;
@@ -22,7 +25,7 @@ use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use wire::batch::FirstAnswer;
@@ -76,11 +79,13 @@ pub(crate) struct GatewayIds {
     backlog: IndexBacklog,
     /// The last event in the index.
     indexed: Arc<AtomicU64>,
+    /// Whether the index is known to belong to the cluster's current history.
+    is_verified: Arc<AtomicBool>,
 }
 
 impl UsedIdIndex for GatewayIds {
     fn refresh(&mut self) -> Option<Seq> {
-        self.reader.refresh()
+        self.is_verified.load(Ordering::Acquire).then(|| self.reader.refresh())?
     }
 
     fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
@@ -157,12 +162,14 @@ impl IdIndexWriter {
 pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(GatewayIds, IdIndexWriter)> {
     let (sender, mut queue) = event_queue(QUEUED_EVENTS);
     let (published, indexed) = (PublishedIds::default(), Arc::default());
+    let is_verified = Arc::default();
     let thread = IdIndexThread {
         directory: started.description.data_of(&started.node).join("ids"),
         limits: IndexLimits { filter_bytes: started.description.ids.memory, ..IndexLimits::default() },
         metrics: IdIndexMetrics::registered_in(&started.metrics),
         published: published.clone(),
         indexed: Arc::clone(&indexed),
+        is_verified: Arc::clone(&is_verified),
         started: started.clone(),
     };
     let run = move || {
@@ -176,6 +183,7 @@ pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(Gateway
         confirmations: Confirmations::default(),
         backlog: IndexBacklog::new(started.description.engine.names),
         indexed,
+        is_verified,
     };
     Ok((ids, IdIndexWriter { thread, clock: started.clock }))
 }
@@ -257,6 +265,8 @@ struct IdIndexThread {
     metrics: IdIndexMetrics,
     published: PublishedIds<DiskFile>,
     indexed: Arc<AtomicU64>,
+    /// Whether the index is known to belong to the cluster's current history.
+    is_verified: Arc<AtomicBool>,
 }
 
 impl IdIndexThread {
@@ -322,6 +332,8 @@ impl IdIndexThread {
                 return Ok(Progress::Done);
             }
             let mut is_idle = true;
+            let mut is_verified =
+                self.is_verified.load(Ordering::Relaxed) || ids.applied().last == Outbound(0);
             if ids.is_full() {
                 // The in-memory buffer is full, so apply no more events until a write succeeds.
                 self.wait(WRITE_RETRY);
@@ -329,8 +341,15 @@ impl IdIndexThread {
                 if follower.take().is_some() {
                     tracing::debug!(behind = %ids.applied().last, "the index of used client order ids takes the gateway's events");
                 }
+                is_verified = true;
                 (is_idle, received_at) = (count == 0, clock.now());
                 std::thread::park_timeout(if is_idle { IDLE_QUEUE_INTERVAL } else { QUEUE_INTERVAL });
+            } else if !is_verified && queue.contradicts(ids.applied()) {
+                tracing::warn!(
+                    "the index of used client order ids is rebuilt: it has events that a restore or a recovery gave up"
+                );
+                ids.clear();
+                follower = None;
             } else {
                 let received =
                     follower.get_or_insert_with(|| self.follower(&ids)).receive(&mut IdView(ids.batch()));
@@ -344,6 +363,8 @@ impl IdIndexThread {
                         }
                     }
                     Ok(received) => {
+                        // The follower compares the index's last event before it applies any other.
+                        is_verified |= matches!(received, Received::Events(_));
                         is_idle = received == Received::Quiet;
                         received_at = clock.now();
                     }
@@ -355,6 +376,7 @@ impl IdIndexThread {
                     Err(error) => return Err(error),
                 }
             }
+            self.is_verified.store(is_verified, Ordering::Release);
             self.indexed.store(ids.applied().last.0, Ordering::Relaxed);
             let now = clock.now();
             if now >= write_at {
@@ -380,7 +402,7 @@ impl IdIndexThread {
                     }
                 }
             }
-            self.metrics.set(&ids.size(), ids.complete_to());
+            self.metrics.set(&ids.size(), if is_verified { ids.complete_to() } else { Seq(0) });
             let is_behind = follower.is_some() || queue.waiting() > BEHIND_EVENTS;
             Ok(if is_behind { Progress::Behind } else { Progress::KeepingUp })
         })?;

@@ -212,6 +212,28 @@ fn a_restore_on_two_hosts_is_enough_and_the_third_is_shut_out_until_it_is_emptie
     assert_eq!(hosts.count_open(3, &kept), 10);
 }
 
+#[test]
+fn a_gateway_that_missed_a_restore_never_uses_its_old_index_of_ids() {
+    let mut hosts = Hosts::new(1, SMALL_SEGMENTS);
+    hosts.start_all();
+    hosts.console("backup --to copy");
+    let pay = "transfer 1 2 25 USD --session CLIENT2 --id rent";
+    assert!(hosts.console(pay).contains("status=done"));
+    // The lost history is longer than the new one will be, so no logger has the index's last event.
+    hosts.place(1, "lost", 300);
+    let indexed = |hosts: &Hosts, ids| hosts.metric("gateway-1", &format!("lockstep_gateway_{ids}"));
+    wait::until("the index has them", || indexed(&hosts, "client_order_ids") >= Some(300.0));
+    hosts.stop_all();
+    std::fs::rename(hosts.path("data/gateway-1/ids"), hosts.path("old-ids")).unwrap();
+    hosts.console("restore --from copy --accept-loss");
+    std::fs::rename(hosts.path("old-ids"), hosts.path("data/gateway-1/ids")).unwrap();
+    hosts.start_all();
+    wait::until("an index is in use", || indexed(&hosts, "client_order_id_position") > Some(0.0));
+    assert_eq!(indexed(&hosts, "client_order_ids"), Some(0.0));
+    assert!(hosts.console(pay).contains("status=done"));
+    assert!(hosts.console(pay).contains("status=repeated"));
+}
+
 /// Answers one request to a bucket that holds this directory, unless `failure` gives a status for its first line.
 fn serve_bucket(
     stream: &TcpStream,

@@ -118,7 +118,7 @@ fn a_logon_that_is_refused_while_the_exchange_starts_is_repeated() {
 #[test]
 fn an_unreachable_gateway_and_a_closed_connection_are_errors() {
     let exchange = FakeExchange::start(Misbehaviour::Hangs);
-    let plan = plan(&exchange, &["CLIENT1"]);
+    let plan = Plan { logon_timeout: wire::Nanos::SECOND, ..plan(&exchange, &["CLIENT1"]) };
     let error = run_without_progress(&plan).unwrap_err().to_string();
     assert!(error.contains("CLIENT1 could not log on"), "{error}");
     drop(exchange);

@@ -187,7 +187,11 @@ fn resolve(words: &[String]) -> Option<(Program, Vec<String>)> {
             Some((Program::Binary(arguments.get(package)?.clone()), arguments[end..].to_vec()))
         }
         // The name of a crate, which the script looks up.
-        "scripts/test" if second.is_some_and(|word| !["changed", "cores", "planted", "slow"].contains(&word)) => None,
+        "scripts/test"
+            if second.is_some_and(|word| !["changed", "cores", "planted", "slow"].contains(&word)) =>
+        {
+            None
+        }
         "scripts/demo" => lockstep("demo", arguments),
         "scripts/chaos" => {
             let arguments: Vec<_> = arguments.iter().filter(|word| *word != "--lab").cloned().collect();

@@ -117,6 +117,7 @@ pub(crate) fn announced_len(bytes: &[u8]) -> Option<usize> {
 }
 
 /// The sum of the bytes modulo 256, CheckSum(10).
+#[inline]
 pub fn check_sum(bytes: &[u8]) -> u8 {
     bytes.iter().fold(0u8, |sum, b| sum.wrapping_add(*b))
 }

@@ -131,6 +131,7 @@ impl<'a> Fields<'a> {
         }
     }
 
+    #[inline]
     fn word(&mut self, text: u64, len: usize) {
         word::append(self.buf, text, len);
     }
@@ -236,6 +237,7 @@ impl<'a> Fields<'a> {
     }
 
     /// Appends already encoded bytes, which need not end on a field boundary.
+    #[inline]
     pub(crate) fn part(&mut self, bytes: &[u8]) {
         self.buf.extend_from_slice(bytes);
     }

@@ -48,6 +48,7 @@ pub(crate) struct IdHasher {
 }
 
 impl IdHasher {
+    #[inline]
     pub(crate) fn hash(&self, owner: IdOwner, id: ClOrdId) -> IdHash {
         const ID_AT: usize = 5;
         let (kind, number) = match owner {

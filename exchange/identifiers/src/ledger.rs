@@ -20,6 +20,7 @@ impl Participants {
         };
     }
 
+    #[inline]
     pub(crate) fn get(&self, session: SessionId) -> Option<ParticipantId> {
         self.0.get(&session).copied()
     }

@@ -54,6 +54,7 @@ impl RecentIds {
     }
 
     /// The command up to which the index is complete, with the ids of this table. Read it before you look up an id.
+    #[inline]
     pub(crate) fn complete_to(&self) -> Seq {
         Seq(self.complete_to.load(Ordering::Acquire))
     }
@@ -64,11 +65,13 @@ impl RecentIds {
     }
 
     /// Starts to load the first place that a hash may have.
+    #[inline]
     pub(crate) fn prefetch(&self, hash: IdHash) {
         memory::prefetch(&self.slots, self.place(hash));
     }
 
     /// The same for all that [`RecentIds::insert`] writes.
+    #[inline]
     pub(crate) fn prefetch_insert(&self, hash: IdHash) {
         self.prefetch(hash);
         if let Some(answers) = self.answers.get().filter(|_| hash.is_of_ledger()) {
@@ -109,12 +112,14 @@ impl RecentIds {
         })
     }
 
+    #[inline]
     pub(crate) fn find(&self, hash: IdHash) -> Option<UsedId> {
         let (at, command) = self.slot(hash);
         self.used(at, hash, command)
     }
 
     /// Adds an id. Returns false if it was there.
+    #[inline]
     pub(crate) fn insert(&self, id: UsedId) -> bool {
         let (at, before) = self.slot(id.hash);
         if id.hash.is_of_ledger() {
@@ -168,6 +173,7 @@ impl SortedIds {
         &self.0
     }
 
+    #[inline]
     pub(crate) fn find(&self, hash: IdHash) -> Option<UsedId> {
         // Hashes are spread evenly, so the difference of two tells how far apart they are. A binary search would miss the cache ten times.
         let last = self.0.len().checked_sub(1)?;

@@ -45,6 +45,7 @@ impl StampedFrame for wire::Frame<'_> {
         wire::Frame::position(self)
     }
 
+    #[inline]
     fn follows(&self, previous: Position) -> bool {
         wire::Frame::follows(self, previous)
     }

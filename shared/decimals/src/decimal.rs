@@ -64,6 +64,7 @@ pub fn parse_scaled(text: &[u8], decimals: u8) -> Result<i64, DecimalError> {
 
 /// Whether the text is a FIX float of any size and precision, so that [`parse_scaled`] does not return
 /// [`DecimalError::Junk`].
+#[inline]
 pub fn is_decimal(text: &[u8]) -> bool {
     let digits = text.strip_prefix(b"-").unwrap_or(text);
     let mut has_point = false;

@@ -105,6 +105,7 @@ impl Admission {
     }
 
     /// Records that the commands up to `number` have committed.
+    #[inline]
     pub fn handle_committed(&mut self, number: u64) {
         assert!(
             number <= self.numbered,
@@ -192,6 +193,7 @@ impl CommandSender {
     /// # Errors
     /// A later incarnation has started, or another process is using this one. The sequencer accepts no
     /// further commands from this process.
+    #[inline]
     pub fn handle_committed(&mut self, command: CommandId) -> Result<(), Superseded> {
         let own = self.instance.incarnation;
         let CommandId { incarnation, number } = command;

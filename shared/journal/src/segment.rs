@@ -14,6 +14,7 @@ use wire::{Event, Frame, MAX_MESSAGE_LEN, Position, Seq, prelude};
 pub(crate) const RECORD_ALIGNMENT: usize = 8;
 
 /// Length of a message in a segment, padding included, in bytes.
+#[inline]
 pub(crate) const fn padded_len(length: usize) -> usize {
     length.next_multiple_of(RECORD_ALIGNMENT)
 }
@@ -102,6 +103,7 @@ impl RecordIndex {
     }
 
     /// Adds the next record.
+    #[inline]
     pub(crate) fn push(&mut self, offset: u64) {
         if self.count.is_multiple_of(RECORDS_PER_ENTRY) {
             self.offsets.push(u32::try_from(offset).expect("a segment is at most 2 GiB"));
@@ -125,6 +127,7 @@ impl RecordIndex {
 
     /// Offset of the `nth` record, from 0; with `nth` equal to the number of records, offset of the first
     /// free byte.
+    #[inline]
     pub(crate) fn offset(&self, segment: &[u8], nth: u64) -> Option<usize> {
         if nth > self.count {
             return None;

@@ -133,6 +133,7 @@ impl Shared {
     }
 
     /// Returns the first failure, if there was one.
+    #[inline]
     pub(crate) fn healthy(&self) -> Result<(), JournalError> {
         if self.failed.load(Ordering::Acquire) { Err(self.failure()) } else { Ok(()) }
     }

@@ -269,6 +269,7 @@ impl Journal {
     ///
     /// # Errors
     /// [`JournalError::Failed`], which is permanent.
+    #[inline]
     pub fn healthy(&self) -> Result<(), JournalError> {
         self.shared.healthy()
     }
@@ -426,6 +427,7 @@ impl Journal {
         self.segments.partition_point(|segment| segment.first() <= number)
     }
 
+    #[inline]
     fn active(&self) -> &MappedSegment {
         self.segments.last().expect("there is always one")
     }

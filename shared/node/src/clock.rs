@@ -46,6 +46,7 @@ impl Clock {
 
     /// The time now.
     #[must_use]
+    #[inline]
     pub fn now(&self) -> Nanos {
         self.after(self.started.elapsed())
     }

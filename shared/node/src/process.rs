@@ -34,6 +34,7 @@ impl Shutdown {
 
     /// Whether the process was asked to stop.
     #[must_use]
+    #[inline]
     pub fn requested(&self) -> bool {
         self.0.load(Ordering::Acquire)
     }

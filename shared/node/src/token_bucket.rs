@@ -33,6 +33,7 @@ impl TokenBucket {
     }
 
     /// Takes a token for each of these messages. Returns false and takes none if there are too few.
+    #[inline]
     pub fn take(&mut self, now: Nanos, messages: u64) -> bool {
         self.refill(now);
         let wanted = messages.saturating_mul(TOKEN);

@@ -118,6 +118,7 @@ impl EventHeader {
 
     /// For a drop copy, returns the original's event number and session. Returns `None` for other events.
     #[must_use]
+    #[inline]
     pub fn copied(&self) -> Option<(Outbound, SessionId)> {
         let [a, b, c] = self.copy.session;
         let original = || {

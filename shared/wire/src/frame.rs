@@ -230,6 +230,7 @@ pub fn write<B: CommandBody>(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, body:
 ///
 /// # Panics
 /// If the header and body do not fit in a frame.
+#[inline]
 pub fn write_body(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, kind: CommandKind, body: &[u8]) -> usize {
     write_any(to, origin, kind as u8, body)
 }
@@ -278,6 +279,7 @@ pub fn attach(frame: &mut Vec<u8>, attachments: Attachments<'_>) {
 ///
 /// # Panics
 /// If `bytes` is shorter than a header. The caller must already have validated it as a [`Frame`].
+#[inline]
 pub fn stamp(bytes: &mut [u8], previous: Position, epoch: Epoch, now: Nanos) -> Position {
     let (header, _) = FrameHeader::mut_from_prefix(bytes).expect("a checked frame is at least a header long");
     header.sequence = previous.seq.next();

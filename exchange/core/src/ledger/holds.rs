@@ -118,6 +118,7 @@ impl Holds {
     }
 
     /// The slot of the earliest-expiring hold, if it has expired by `now`.
+    #[inline]
     pub(crate) fn due(&self, now: Nanos) -> Option<u32> {
         self.expiries.next().filter(|next| next.at <= now).map(|next| next.slot)
     }

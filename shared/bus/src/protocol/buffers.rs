@@ -85,6 +85,7 @@ impl FrameRing {
 
     /// The frame with this number, if it is held.
     #[must_use]
+    #[inline]
     pub fn get(&self, number: u64) -> Option<&[u8]> {
         if number < self.oldest {
             return self.overflow.get(number);
@@ -254,10 +255,12 @@ impl FrameSlots {
         self.free_long(self.slot(number), 0);
     }
 
+    #[inline]
     pub(crate) fn get(&self, number: u64) -> Option<&[u8]> {
         Some(self.frame(self.slot(number))).filter(|frame| !frame.is_empty())
     }
 
+    #[inline]
     fn frame(&self, slot: usize) -> &[u8] {
         match usize::from(self.lens[slot]) {
             len @ ..=MAX_FRAME_LEN => &self.bytes[slot * MAX_FRAME_LEN..][..len],

@@ -183,10 +183,12 @@ impl Socket for GroupSocket {
         each!(self, socket => Socket::set_wakeups(socket, enabled));
     }
 
+    #[inline]
     fn schedule_read(&mut self) {
         each!(self, socket => Socket::schedule_read(socket));
     }
 
+    #[inline]
     fn may_have_data(&self) -> bool {
         each!(self, socket => Socket::may_have_data(socket))
     }

@@ -76,6 +76,7 @@ pub fn mark_readable(descriptor: RawFd) {
 
 /// Whether datagrams of other processes wake the thread that waits for the descriptor.
 #[must_use]
+#[inline]
 pub fn wakes_reader(descriptor: RawFd) -> bool {
     wakeups(descriptor) == Wakeups::All
 }

@@ -344,11 +344,13 @@ impl Socket for DatagramSocket {
         self.wake_for(if is_published { Wakeups::OwnProcess } else { Wakeups::All });
     }
 
+    #[inline]
     fn schedule_read(&mut self) {
         self.schedule_delivery();
         readiness::schedule_read(self.as_raw_fd());
     }
 
+    #[inline]
     fn may_have_data(&self) -> bool {
         match &self.delivery {
             Some(delivery) if delivery.mailbox().is_readable() => true,

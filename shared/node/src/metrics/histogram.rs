@@ -45,6 +45,7 @@ impl Default for Counts {
 
 impl Histogram {
     /// Records a duration. This takes some nanoseconds and allocates nothing.
+    #[inline]
     pub fn record(&self, took: Nanos) {
         self.bucket(took).fetch_add(1, Ordering::Relaxed);
         self.0.sum_ns.fetch_add(took.0, Ordering::Relaxed);

@@ -17,6 +17,7 @@ macro_rules! id_text {
             ///
             /// # Errors
             /// Fails if the string does not fit. The error lists the supported formats.
+            #[inline]
             pub fn encode(text: &[u8]) -> Result<Self, LongTextError> {
                 if text.len() <= Self::MAX { Ok(Self::new(text)?) } else { long_text::encode(text).map(Self) }
             }

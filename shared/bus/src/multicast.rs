@@ -91,7 +91,7 @@ impl MulticastPublication {
             return Err(setting(
                 "the longest datagram",
                 max_datagram as u64,
-                "it must have 278 to 64000 bytes",
+                "it must have 278 to 63000 bytes",
             ));
         }
         let socket =

@@ -217,7 +217,7 @@ fn a_gateway_that_missed_a_restore_never_uses_its_old_index_of_ids() {
     let mut hosts = Hosts::new(1, SMALL_SEGMENTS);
     hosts.start_all();
     hosts.console("backup --to copy");
-    let pay = "transfer 1 2 25 USD --session CLIENT2 --id rent";
+    let pay = "transfer 2 1 25 USD --session CLIENT2 --id rent";
     assert!(hosts.console(pay).contains("status=done"));
     // The lost history is longer than the new one will be, so no logger has the index's last event.
     hosts.place(1, "lost", 300);

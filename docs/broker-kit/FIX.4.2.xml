@@ -265,6 +265,12 @@
    <field name='CxlRejReason' required='N'/>
    <field name='Text' required='N'/>
   </message>
+  <message name='News' msgtype='B' msgcat='app'>
+   <field name='Headline' required='Y'/>
+   <group name='NoLinesOfText' required='Y'>
+    <field name='Text' required='Y'/>
+   </group>
+  </message>
   <message name='BusinessMessageReject' msgtype='j' msgcat='app'>
    <field name='RefMsgType' required='Y'/>
    <field name='BusinessRejectReason' required='Y'/>
@@ -387,6 +393,7 @@
   <field number='22' name='SecurityIDSource' type='CHAR'/>
   <field number='31' name='LastPx' type='FLOAT'/>
   <field number='32' name='LastShares' type='FLOAT'/>
+  <field number='33' name='NoLinesOfText' type='INT'/>
   <field number='34' name='MsgSeqNum' type='INT'/>
   <field number='35' name='MsgType' type='STRING'/>
   <field number='36' name='NewSeqNo' type='INT'/>
@@ -486,6 +493,7 @@
   <field number='143' name='TargetLocationID' type='STRING'/>
   <field number='144' name='OnBehalfOfLocationID' type='STRING'/>
   <field number='145' name='DeliverToLocationID' type='STRING'/>
+  <field number='148' name='Headline' type='STRING'/>
   <field number='150' name='ExecType' type='CHAR'>
    <value enum='0' description='NEW'/>
    <value enum='1' description='PARTIAL_FILL'/>

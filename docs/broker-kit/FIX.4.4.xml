@@ -309,6 +309,12 @@
    <field name='CxlRejReason' required='N'/>
    <field name='Text' required='N'/>
   </message>
+  <message name='News' msgtype='B' msgcat='app'>
+   <field name='Headline' required='Y'/>
+   <group name='NoLinesOfText' required='Y'>
+    <field name='Text' required='Y'/>
+   </group>
+  </message>
   <message name='BusinessMessageReject' msgtype='j' msgcat='app'>
    <field name='RefMsgType' required='Y'/>
    <field name='BusinessRejectReason' required='Y'/>
@@ -459,6 +465,7 @@
   <field number='22' name='SecurityIDSource' type='CHAR'/>
   <field number='31' name='LastPx' type='FLOAT'/>
   <field number='32' name='LastQty' type='FLOAT'/>
+  <field number='33' name='NoLinesOfText' type='INT'/>
   <field number='34' name='MsgSeqNum' type='INT'/>
   <field number='35' name='MsgType' type='STRING'/>
   <field number='36' name='NewSeqNo' type='INT'/>
@@ -561,6 +568,7 @@
   <field number='144' name='OnBehalfOfLocationID' type='STRING'/>
   <field number='145' name='DeliverToLocationID' type='STRING'/>
   <field number='146' name='NoRelatedSym' type='INT'/>
+  <field number='148' name='Headline' type='STRING'/>
   <field number='150' name='ExecType' type='CHAR'>
    <value enum='0' description='NEW'/>
    <value enum='4' description='CANCELED'/>

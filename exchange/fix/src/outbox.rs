@@ -34,6 +34,12 @@ pub trait Outbox: Default {
 
     /// Removes all messages: the sequence numbers were reset.
     fn clear(&mut self);
+
+    /// The sequence number below which messages have been evicted, if the driver can rebuild them. The
+    /// session requests those with [`crate::Output::RecallRequested`]. By default they are gap-filled.
+    fn evicted_below(&self) -> Option<u64> {
+        None
+    }
 }
 
 /// An inline MsgType(35), sized for the longest type in any FIX version.

@@ -127,7 +127,9 @@ impl<O: Outbox> Session<O> {
                 takeover_next_in: 0,
                 first_own_seq: 1,
                 recall_range: None,
+                awaits_recall: false,
                 recall_due: false,
+                recalled_numbers: 0..0,
                 recalled_messages: O::default(),
                 resending: None,
                 resend_begin: 0,
@@ -211,8 +213,22 @@ impl<O: Outbox> Session<O> {
     /// Answers [`Output::RecallRequested`] with the messages, kept under their sequence numbers. Numbers
     /// without a message are gap-filled. Nothing happens if the peer has disconnected meanwhile.
     pub fn answer_recall(&mut self, now: Nanos, messages: O) {
+        if let Some(numbers) = self.core.numbers_to_recall() {
+            self.answer_recall_in_part(now, messages, numbers);
+        }
+    }
+
+    /// Answers [`Output::RecallRequested`] with the messages for `numbers` only, which should include the
+    /// first requested number. The session asks for the rest once it has resent these, so a resend of any
+    /// length needs only bounded memory.
+    pub fn answer_recall_in_part(&mut self, now: Nanos, messages: O, numbers: std::ops::Range<u64>) {
         self.set_now(now);
-        self.core.on_recalled(messages);
+        self.core.on_recalled(messages, numbers);
+    }
+
+    /// Whether the resend in progress cannot continue until [`Output::RecallRequested`] is answered.
+    pub fn awaits_recall(&self) -> bool {
+        self.core.awaits_recall
     }
 
     /// Whether a resend in pieces is under way: [`Session::go_on_resending`] sends the next piece. Until it
@@ -509,8 +525,11 @@ impl<O: Outbox> Session<O> {
                 let heartbeat_secs = self.core.heartbeat_interval.0 / 1_000_000_000;
                 return Some(Output::LoggedOn { heartbeat_secs, reset });
             }
-            if let Some(count) = self.core.take_recall() {
-                return Some(Output::RecallRequested { below: self.core.first_own_seq, count });
+            if let Some(numbers) = self.core.take_recall() {
+                return Some(Output::RecallRequested {
+                    below: numbers.end,
+                    count: numbers.end - numbers.start,
+                });
             }
             match self.core.state {
                 State::Closing(why) if self.core.out.is_empty() => {

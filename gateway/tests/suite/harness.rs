@@ -18,7 +18,7 @@ use gateway::{
     GatewaySettings, PendingLogonLimits, SessionsConfig, ThrottleSettings,
 };
 use node::configuration::{Divergence, SessionLimits};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::{IpAddr, Ipv4Addr};
 use wire::command::CancelOnDisconnect;
 use wire::*;
@@ -63,6 +63,7 @@ struct Client {
     last: Option<ConnectionId>,
     /// Application messages, each once and in order. A possible resend counts only if it is new.
     received: Vec<FixMessage>,
+    exec_ids: BTreeSet<String>,
     /// The ClOrdID of an order that follows the answer to the next Logon.
     at_logon: Option<String>,
 }
@@ -245,6 +246,7 @@ impl Harness {
             connection: None,
             last: None,
             received: Vec::new(),
+            exec_ids: BTreeSet::new(),
             at_logon: None,
         };
         let mut harness = Self {
@@ -331,9 +333,9 @@ impl Harness {
                 Some(fix::Output::Transmit(bytes)) => entry.to_gateway.extend_from_slice(bytes),
                 Some(fix::Output::Application(message)) => {
                     let message = FixMessage::of(&message);
-                    let is_same =
-                        |known: &FixMessage| !message.get(17).is_empty() && known.get(17) == message.get(17);
-                    if message.get(97) != "Y" || !client.received.iter().any(is_same) {
+                    let is_new =
+                        message.get(17).is_empty() || client.exec_ids.insert(message.get(17).to_owned());
+                    if message.get(97) != "Y" || is_new {
                         client.received.push(message);
                     }
                 }
@@ -638,6 +640,12 @@ impl Harness {
         messages.drain(..=at).next_back().unwrap()
     }
 
+    /// Checks that the gateway has closed the client's connection without a message.
+    pub(crate) fn expect_silent_close(&mut self, client: usize) {
+        self.expect_nothing(client);
+        assert!(!self.is_connected(client), "client {client} is still connected");
+    }
+
     pub(crate) fn expect_nothing(&mut self, client: usize) {
         let unread = self.take_messages(client);
         assert!(unread.is_empty(), "client {client} got {unread:?}");
@@ -691,6 +699,11 @@ impl Harness {
     /// Loggers have the log from here on, and a snapshot of the engine's present state.
     pub(crate) fn take_snapshot(&mut self) {
         self.log_source.take_snapshot(&self.core);
+    }
+
+    /// Retention removes all events so far from the loggers.
+    pub(crate) fn remove_events(&mut self) {
+        self.log_source.remove_events();
     }
 
     /// Loggers have the log as it is now.

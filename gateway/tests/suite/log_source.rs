@@ -19,6 +19,8 @@ struct Held {
     file: Option<Vec<u8>>,
     frames: Vec<Vec<u8>>,
     events: Vec<Vec<u8>>,
+    /// The number of events at the beginning that retention has removed.
+    removed: usize,
 }
 
 impl LogSource {
@@ -45,6 +47,11 @@ impl LogSource {
         }
         let kept = held.events.len().min(published);
         held.events.extend_from_slice(&core.events[kept..]);
+    }
+
+    pub(crate) fn remove_events(&self) {
+        let mut held = self.0.lock().unwrap();
+        held.removed = held.events.len();
     }
 
     /// Opens a process's way to events that clients have missed.
@@ -83,7 +90,7 @@ impl ReportSource for TestReportSource {
             let report = header.report;
             wanted.session == header.recipient() && wanted.behind < report && report <= wanted.upto
         };
-        let events = held.events.iter().filter(is_wanted).flatten().copied().collect();
+        let events = held.events.iter().skip(held.removed).filter(is_wanted).flatten().copied().collect();
         Some(FetchedReports { wanted, events })
     }
 }

@@ -476,8 +476,7 @@ fn two_clients_of_one_session_do_not_log_each_other_out_in_turns() {
     for _ in 0..3 {
         harness.connect(0, 0);
         harness.run_seconds(1);
-        let refused = harness.expect_message(0, "35=5");
-        assert!(refused.get(58).contains("another client uses this session through gateway 11"), "{refused}");
+        harness.expect_silent_close(0);
     }
     assert!(!harness.is_closed(other));
     // Once the other client is gone, the first is accepted.

@@ -24,6 +24,7 @@ mod ledger_ids;
 mod log_source;
 mod logons;
 mod long_ids;
+mod long_resends;
 mod memory;
 mod message;
 mod network;

@@ -92,7 +92,7 @@ fn a_logon_is_refused_while_no_command_can_be_accepted() {
     harness.run_seconds(4);
     harness.expect_nothing(1);
     harness.run_seconds(2);
-    harness.expect_message(1, "35=5|58=the exchange is too busy; try again later");
+    harness.expect_silent_close(1);
 }
 
 #[test]

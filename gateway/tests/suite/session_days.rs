@@ -10,7 +10,7 @@ use wire::SessionId;
 use wire::command::ResetSession;
 
 /// Two gateways, and clients whose numbers begin at 1 with the trading day.
-fn with_daily_reset() -> Harness {
+pub(crate) fn with_daily_reset() -> Harness {
     let schedule = SessionSchedule { reset: ResetPolicy::Period, hours: None };
     Harness::with(HarnessConfig { gateways: 2, schedule, ..HarnessConfig::default() })
 }

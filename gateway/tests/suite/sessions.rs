@@ -41,7 +41,7 @@ fn a_logon_that_the_core_does_not_answer_is_refused_in_time() {
     harness.run_seconds(4);
     harness.expect_nothing(0);
     harness.run_seconds(2);
-    harness.expect_message(0, "35=5|58=the exchange core cannot be reached; try again later");
+    harness.expect_silent_close(0);
     assert!(!harness.is_connected(0));
     // The network is back, and so is the client. The logon that was given up changes nothing.
     harness.network.cut = false;
@@ -66,7 +66,7 @@ fn refusals_of_a_gateway_that_does_not_know_the_numbers_never_take_that_of_a_rep
     for _ in 0..5 {
         harness.connect(0, 0);
         harness.settle();
-        harness.expect_message(0, "35=5|34=1");
+        harness.expect_silent_close(0);
     }
 }
 
@@ -78,10 +78,7 @@ fn a_logon_before_the_gateway_is_open_is_refused() {
     harness.run_steps(5);
     harness.connect(0, 0);
     harness.settle();
-    harness.expect_message(
-        0,
-        "35=5|58=the gateway is still catching up with the exchange; try again in a moment",
-    );
+    harness.expect_silent_close(0);
     assert!(!harness.gateway(0).is_open());
 }
 
@@ -451,13 +448,13 @@ fn a_gateway_ends_when_the_log_shows_commands_of_its_incarnation_that_it_never_s
 }
 
 #[test]
-fn a_gateway_without_an_incarnation_refuses_logons_with_the_reason() {
+fn a_gateway_without_an_incarnation_refuses_logons() {
     let mut harness = Harness::new();
     harness.core.admits = false;
     harness.restart(0, false);
     harness.connect(0, 0);
     harness.settle();
-    harness.expect_message(0, "35=5|58=the exchange is not reachable yet; try again in a moment");
+    harness.expect_silent_close(0);
     assert!(!harness.is_connected(0) && harness.core.incarnation_of(NodeId(10)) == Incarnation(1));
     harness.core.admits = true;
     harness.settle();
@@ -501,7 +498,7 @@ fn a_drained_gateway_answers_its_clients_before_it_logs_them_out() {
         }
         harness.connect(1, 0);
         harness.settle();
-        harness.expect_message(1, "35=5");
+        harness.expect_silent_close(1);
         harness.core.report_drained(2, &[]);
         harness.settle();
         harness.connect(1, 0);

@@ -103,6 +103,7 @@ impl ReportThread {
             match self.fetch(logger, &batch) {
                 Ok(Some(found)) => {
                     fruitless = 0;
+                    let found = self.complete(logger, &batch, found);
                     if self.hand_over(&batch, &found).is_err() {
                         return;
                     }
@@ -156,13 +157,23 @@ impl ReportThread {
         HistoryClient::connect(*logger, CONNECT_TIMEOUT)?.fetch_reports(upto, &wanted)
     }
 
+    /// Asks the other loggers if the response of logger `asked` lacks events, and returns the fullest
+    /// response. One journal may begin later than the others, or have a damaged event.
+    fn complete(&self, asked: usize, batch: &[(ReportRange, Outbound)], found: Vec<u8>) -> Vec<u8> {
+        let wanted = batch.iter().map(|(range, _)| range.upto.0.saturating_sub(range.behind.0) as usize);
+        if events(&found).count() >= wanted.sum() {
+            return found;
+        }
+        let others = (0..self.loggers.len()).filter(|logger| *logger != asked);
+        let responses = others.filter_map(|logger| self.fetch(logger, batch).ok()?);
+        responses.fold(found, |best, other| if other.len() > best.len() { other } else { best })
+    }
+
     /// Distributes the events to the sessions. An error means that the node's side was dropped.
-    fn hand_over(&self, batch: &[(ReportRange, Outbound)], mut found: &[u8]) -> Result<(), ()> {
+    fn hand_over(&self, batch: &[(ReportRange, Outbound)], found: &[u8]) -> Result<(), ()> {
         let mut of: BTreeMap<SessionId, Vec<u8>> = BTreeMap::new();
-        while let Ok(prelude) = prelude::peek(found) {
-            let Some((event, rest)) = found.split_at_checked(usize::from(prelude.length)) else { break };
+        for event in events(found) {
             of.entry(wire::event::addressee(event).0).or_default().extend_from_slice(event);
-            found = rest;
         }
         for (wanted, _) in batch {
             let events = of.remove(&wanted.session).unwrap_or_default();
@@ -170,4 +181,9 @@ impl ReportThread {
         }
         Ok(())
     }
+}
+
+/// Splits concatenated events.
+fn events(mut bytes: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || bytes.split_off(..usize::from(prelude::peek(bytes).ok()?.length)))
 }

@@ -9,7 +9,7 @@ use crate::files;
 use crate::header::{HEADER_LEN, Header, Stream};
 use crate::segment::{message_len, padded_len};
 use rustix::fs::{Advice, fadvise};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
@@ -463,7 +463,10 @@ fn find_in_segment(
 ) -> Result<Vec<u8>, JournalError> {
     let mut found = Vec::new();
     let mut lowest: BTreeMap<SessionId, ReportSeq> = BTreeMap::new();
-    loop {
+    // The sessions whose wanted events cannot come later in this segment. A long resend fetches many small
+    // ranges, and would otherwise read all newer segments in full for each of them.
+    let mut passed = BTreeSet::new();
+    while passed.len() < missing.len() {
         let read = cursor.read(buffer, u64::MAX)?;
         if read == 0 {
             break;
@@ -481,6 +484,12 @@ fn find_in_segment(
                     found.extend_from_slice(&rest[..length]);
                 }
                 lowest.entry(session).or_insert(report);
+            }
+            // A report number near the limit proves nothing, because the numbers restart at 1 after it.
+            if missing.get(&session).is_some_and(|(_, upto)| report >= *upto)
+                && report.0 < ReportSeq::LIMIT.0 / 2
+            {
+                passed.insert(session);
             }
             rest = &rest[padded_len(length)..];
         }

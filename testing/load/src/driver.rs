@@ -210,12 +210,11 @@ impl<'a, S: RequestSource> Driver<'a, S> {
         self.enter(now, Phase::LoggingOut);
     }
 
-    /// Waits until all sessions are logged on. A session that was refused with a text tries again for a while, since an exchange that is
-    /// still starting refuses logons.
+    /// Waits until all sessions are logged on. A rejected session retries until the logon timeout, because a
+    /// gateway that is still starting closes the connection without giving a reason.
     fn wait_for_logons(&mut self, now: Nanos) {
         let in_time = now.since(self.phase_began) < self.plan.logon_timeout;
-        let is_final = |session: &&ClientSession| !(in_time && session.was_refused_with_text());
-        if let Some(lost) = self.sessions.iter().filter(is_final).find_map(ClientSession::loss) {
+        if !in_time && let Some(lost) = self.sessions.iter().find_map(ClientSession::loss) {
             self.failure = Some(logon_error(&lost));
             return self.log_out(now);
         }

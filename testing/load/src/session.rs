@@ -180,11 +180,6 @@ impl ClientSession {
         }
     }
 
-    /// Whether the exchange has refused it with a text. It may be accepted later.
-    pub(super) fn was_refused_with_text(&self) -> bool {
-        self.loss().is_some() && self.logout_text.is_some()
-    }
-
     pub(super) fn sequence_gaps(&self) -> u64 {
         self.session.counters().gaps_asked
     }

@@ -60,7 +60,7 @@ impl FieldTable {
         FieldTable::default()
     }
 
-    /// Splits a message that [`crate::scan`] has found into fields. This never fails: an invalid field is
+    /// Splits a message that `fix::scan` has found into fields. This never fails: an invalid field is
     /// kept with the tag 0, and [`Message::check_structure`] finds it.
     pub fn parse<'a>(&'a mut self, bytes: &'a [u8]) -> Message<'a> {
         self.clear();

@@ -38,6 +38,7 @@ tags! {
     SECURITY_ID_SOURCE = 22, "SecurityIDSource";
     LAST_PX = 31, "LastPx";
     LAST_QTY = 32, "LastQty";
+    NO_LINES_OF_TEXT = 33, "NoLinesOfText";
     MSG_SEQ_NUM = 34, "MsgSeqNum";
     MSG_TYPE = 35, "MsgType";
     NEW_SEQ_NO = 36, "NewSeqNo";
@@ -100,6 +101,7 @@ tags! {
     ON_BEHALF_OF_LOCATION_ID = 144, "OnBehalfOfLocationID";
     DELIVER_TO_LOCATION_ID = 145, "DeliverToLocationID";
     NO_RELATED_SYM = 146, "NoRelatedSym";
+    HEADLINE = 148, "Headline";
     EXEC_TYPE = 150, "ExecType";
     LEAVES_QTY = 151, "LeavesQty";
     CASH_ORDER_QTY = 152, "CashOrderQty";
@@ -294,6 +296,7 @@ pub mod msg_type {
         EXECUTION_REPORT = "8", "ExecutionReport";
         ORDER_CANCEL_REJECT = "9", "OrderCancelReject";
         LOGON = "A", "Logon";
+        NEWS = "B", "News";
         NEW_ORDER_SINGLE = "D", "NewOrderSingle";
         ORDER_CANCEL_REQUEST = "F", "OrderCancelRequest";
         ORDER_CANCEL_REPLACE_REQUEST = "G", "OrderCancelReplaceRequest";

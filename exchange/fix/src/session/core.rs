@@ -82,13 +82,16 @@ pub(super) struct Core<O> {
     /// The first number that this process has sent. Messages below it were sent by another process, before
     /// the session was taken over.
     pub(super) first_own_seq: u64,
-    /// A requested range that begins below `first_own_seq`. It waits until the driver has supplied the
-    /// messages of the other process.
+    /// A requested range that begins before the outbox does. It waits until the driver supplies messages.
     pub(super) recall_range: Option<ResendRange>,
-    /// Whether the driver is still to be asked for the messages of `recall_range`.
+    /// Whether the resend in progress has paused until the driver supplies more messages.
+    pub(super) awaits_recall: bool,
+    /// Whether the driver has yet to be asked for the messages that a resend waits for.
     pub(super) recall_due: bool,
-    /// The messages that the session's previous owner sent, kept while they are being resent.
+    /// The messages that the driver supplied last, kept while they are being resent.
     pub(super) recalled_messages: O,
+    /// The sequence numbers that `recalled_messages` covers. Those without a message are gap-filled.
+    pub(super) recalled_numbers: std::ops::Range<u64>,
     /// The range that is still to be resent.
     pub(super) resending: Option<ResendRange>,
     /// The first sequence number of the latest resend request, which is the one that the peer is waiting for.

@@ -21,11 +21,12 @@ pub enum Output<'a> {
     /// [`crate::Session::reject_current`] or [`crate::Session::business_reject_current`] before polling
     /// again.
     Application(Message<'a>),
-    /// The peer has requested a resend of messages that another process sent before the takeover
-    /// ([`crate::Session::take_over`]). The driver should rebuild up to `count` messages, ending at sequence
-    /// number `below - 1`, and supply them now or later through [`crate::Session::answer_recall`].
+    /// The peer has requested messages that are not in the outbox, because another process sent them
+    /// ([`crate::Session::take_over`]) or they were evicted ([`crate::Outbox::evicted_below`]). The driver
+    /// should rebuild up to `count` messages, ending at sequence number `below - 1`, and supply them now or
+    /// later through [`crate::Session::answer_recall`] or [`crate::Session::answer_recall_in_part`].
     RecallRequested {
-        /// The first sequence number that this session has sent itself.
+        /// The sequence number from which the outbox is complete.
         below: u64,
         /// How many sequence numbers before `below` are requested.
         count: u64,

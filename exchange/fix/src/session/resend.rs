@@ -8,6 +8,7 @@ use crate::tags::{self, msg_type};
 use crate::writer::write_message;
 use crate::{Header, Outbox};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use wire::Nanos;
 
 /// The size of each chunk when `resends_in_pieces` is set.
@@ -123,6 +124,14 @@ impl Gap {
     }
 }
 
+impl ResendRange {
+    /// The smallest range that contains both.
+    fn union(self, other: Self) -> Self {
+        let through = self.through.zip(other.through).map(|(one, other)| one.max(other));
+        Self { from: self.from.min(other.from), through }
+    }
+}
+
 impl<O: Outbox> Core<O> {
     /// Message `seq` arrived too early. The missing ones are requested once; while they are awaited, no
     /// further request is sent.
@@ -185,30 +194,43 @@ impl<O: Outbox> Core<O> {
         MessageOutcome::None
     }
 
-    /// Resends a range. If another process has sent a part of it, the driver has to supply that part first.
+    /// The sequence number from which the outbox is complete.
+    fn first_stored(&self) -> u64 {
+        self.outbox.evicted_below().map_or(self.first_own_seq, |below| below.max(self.first_own_seq))
+    }
+
+    /// Resends a range. If it begins before the outbox does, the driver has to supply messages first.
     pub(super) fn answer_resend_request(&mut self, range: ResendRange) {
-        if range.from < self.first_own_seq {
-            self.recall_range = Some(range);
+        if range.from < self.first_stored() {
+            self.recall_range = Some(self.recall_range.map_or(range, |waiting| waiting.union(range)));
             self.recall_due = true;
         } else {
             self.resend(range);
         }
     }
 
-    /// If the driver has yet to be asked for the previous owner's messages, returns how many are needed below
-    /// `first_own_seq`.
-    pub(super) fn take_recall(&mut self) -> Option<u64> {
-        let due = std::mem::take(&mut self.recall_due);
-        self.recall_range.filter(|_| due).map(|range| self.first_own_seq - range.from)
+    /// The sequence numbers that a resend is waiting for, up to the start of the outbox.
+    pub(super) fn numbers_to_recall(&self) -> Option<Range<u64>> {
+        let waiting = [self.recall_range, self.resending.filter(|_| self.awaits_recall)];
+        let from = waiting.into_iter().flatten().map(|range| range.from).min()?;
+        Some(from..self.first_stored().max(from))
     }
 
-    /// Resends the requested range, now that the driver has supplied the previous owner's messages.
-    pub(super) fn on_recalled(&mut self, messages: O) {
-        let Some(range) = self.recall_range.take() else { return };
-        // Finish any resend in progress first. It may need recalled messages that are about to be replaced.
-        self.resend_piece(usize::MAX);
-        self.recalled_messages = messages;
-        self.resend(range);
+    /// Returns the sequence numbers to request from the driver, unless it has been asked already.
+    pub(super) fn take_recall(&mut self) -> Option<Range<u64>> {
+        std::mem::take(&mut self.recall_due).then(|| self.numbers_to_recall())?
+    }
+
+    /// Starts or continues the waiting resend with the messages that the driver has supplied.
+    pub(super) fn on_recalled(&mut self, messages: O, numbers: Range<u64>) {
+        if self.numbers_to_recall().is_none() {
+            return;
+        }
+        (self.recalled_messages, self.recalled_numbers, self.awaits_recall) = (messages, numbers, false);
+        if let Some(range) = self.recall_range.take() {
+            self.add_to_resend(range);
+        }
+        self.resend_piece(self.piece_len());
     }
 
     fn requested_range(&self, message: &Message<'_>) -> Result<ResendRange, FieldError> {
@@ -229,16 +251,22 @@ impl<O: Outbox> Core<O> {
 
     /// Resends a range: application messages as they were, and each run of other messages as one gap fill.
     pub(super) fn resend(&mut self, range: ResendRange) {
-        self.resend_begin = range.from;
-        if let Some(ResendRange { from, through }) = &mut self.resending {
-            // The resend that is under way is extended, so that a peer that sends many requests does not get
-            // many resends.
-            *from = range.from.min(*from);
-            *through = through.zip(range.through).map(|(one, other)| one.max(other));
-            return;
+        let was_idle = self.resending.is_none();
+        self.add_to_resend(range);
+        if was_idle {
+            self.resend_piece(self.piece_len());
         }
-        self.resending = Some(range);
-        self.resend_piece(if self.config.resends_in_pieces { RESEND_PIECE_BYTES } else { usize::MAX });
+    }
+
+    /// Merges `range` into any resend in progress, so that a peer that sends many requests does not get many
+    /// resends.
+    fn add_to_resend(&mut self, range: ResendRange) {
+        self.resend_begin = range.from;
+        self.resending = Some(self.resending.map_or(range, |current| current.union(range)));
+    }
+
+    fn piece_len(&self) -> usize {
+        if self.config.resends_in_pieces { RESEND_PIECE_BYTES } else { usize::MAX }
     }
 
     /// Continues the current resend until at least `bytes` bytes are written or the range is complete.
@@ -246,19 +274,30 @@ impl<O: Outbox> Core<O> {
     pub(super) fn resend_piece(&mut self, bytes: usize) {
         let Some(ResendRange { from: mut at, through }) = self.resending else { return };
         let end = through.unwrap_or(self.next_out - 1);
-        let full = self.out.len().saturating_add(bytes);
+        let (written, first_stored) = (self.out.len(), self.first_stored());
+        let full = written.saturating_add(bytes);
         // Move both stores out of `self`, so that they can be read while `self` is mutably borrowed.
         let (others, own) = (std::mem::take(&mut self.recalled_messages), std::mem::take(&mut self.outbox));
         while at <= end && self.out.len() < full {
-            let next_of_others = others.next_from(at).filter(|next| *next < self.first_own_seq);
-            let next = next_of_others.or_else(|| own.next_from(at.max(self.first_own_seq)));
+            let is_recalled = at < first_stored;
+            if is_recalled && !self.recalled_numbers.contains(&at) {
+                self.recall_due |= !std::mem::replace(&mut self.awaits_recall, true);
+                break;
+            }
+            // A gap fill must stop where the supplied part ends, because the next part may have messages.
+            let recalled = others.next_from(at).unwrap_or(u64::MAX).min(self.recalled_numbers.end);
+            let next = if is_recalled && recalled < first_stored {
+                Some(recalled)
+            } else {
+                own.next_from(at.max(first_stored))
+            };
             let next = next.filter(|next| *next <= end).unwrap_or(end + 1);
             if next > at {
                 self.send_gap_fills(at, next);
                 at = next;
                 continue;
             }
-            self.resend_message(if next_of_others.is_some() { &others } else { &own }, at);
+            self.resend_message(if is_recalled { &others } else { &own }, at);
             at += 1;
         }
         (self.recalled_messages, self.outbox) = (others, own);
@@ -266,10 +305,13 @@ impl<O: Outbox> Core<O> {
         if at > end {
             self.stop_resending();
         }
-        self.last_sent_at = self.now;
+        if self.out.len() > written {
+            self.last_sent_at = self.now;
+        }
     }
 
     pub(super) fn stop_resending(&mut self) {
+        (self.awaits_recall, self.recalled_numbers) = (false, 0..0);
         self.resending = None;
         self.recalled_messages = O::default();
     }

@@ -127,6 +127,18 @@ impl ClientSession {
         }
     }
 
+    /// Rejects the pending Logon for a reason that passes by itself. A FIX client is disconnected without a
+    /// message: QuickFIX counts every Logout as its next expected message, whatever the Logout's MsgSeqNum,
+    /// and would then never ask for the report that really had that number.
+    pub(super) fn refuse_logon_for_now(&mut self, now: Nanos, text: &str) {
+        if self.is_binary() {
+            return self.refuse_logon(now, text);
+        }
+        self.core.ownership.queued_logon = None;
+        // This fails only if the client has already disconnected.
+        let _ = self.fix.session.refuse_logon(now, None);
+    }
+
     /// Sends a Logout with `text`. Does nothing unless the client is logged on.
     pub(super) fn logout(&mut self, now: Nanos, text: fmt::Arguments<'_>) {
         match &mut self.binary.connection {
@@ -233,8 +245,8 @@ impl ClientSession {
         fetched: &[u8],
         context: ReportContext<'_>,
     ) -> Result<Option<ReportRange>, FrameError> {
-        if let Some(recall) = self.fix.recall.take_if(|recall| recall.events == *wanted) {
-            return self.fix.answer_recall(now, recall, fetched, context);
+        if self.fix.recall.as_ref().is_some_and(|recall| recall.is_fetching(wanted)) {
+            return self.fix.answer_recall(now, *wanted, fetched, context);
         }
         let Some(held) = self.core.delivery.end_fetch(wanted) else { return Ok(None) };
         if self.fix.has_backlog() {
@@ -254,7 +266,7 @@ impl ClientSession {
         Ok(missing.or_else(|| self.fetch_missing()))
     }
 
-    /// Skips any undelivered events up to `upto`, because no log retains them any more.
+    /// Skips any undelivered events up to `upto`, because no log retains them, and tells the client.
     fn skip_lost(&mut self, now: Nanos, upto: ReportSeq) {
         let delivered = self.core.delivery.delivered();
         if delivered < upto {
@@ -269,6 +281,12 @@ impl ClientSession {
             if let Some(connection) = &mut self.binary.connection {
                 connection.handle_lost_reports();
                 connection.handle_delivered(now, upto);
+            } else {
+                let after = self.fix.session.next_out() - 1;
+                self.fix.announce_loss(
+                    now,
+                    format_args!("up to {missing} reports that were due after MsgSeqNum(34) {after}"),
+                );
             }
         }
     }

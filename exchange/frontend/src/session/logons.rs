@@ -7,6 +7,7 @@ use crate::logon::identity::{PasswordCheck, PasswordVerdict, is_addressed_to};
 use crate::logon::pending::{IdentifiedConnection, LogonDecision, PendingLogonLimits, PendingLogons};
 use crate::session::core::ClientConnection;
 use crate::session::{ClientSessions, ConnectionId, Out, SessionOutput};
+use LogonObstacle::{Lasting, Temporary};
 use frontend::ConnectionRefusal;
 use std::collections::BTreeMap;
 use wire::attachment::Renumber;
@@ -24,6 +25,14 @@ const RECENTLY_ACTIVE: Nanos = Nanos(2_000_000_000);
 
 /// Another gateway counts as alive for this long after its last heartbeat.
 const GATEWAY_TIMEOUT: Nanos = Nanos(1_000_000_000);
+
+/// Why a client cannot log on, with the text for the client and the gateway's log.
+enum LogonObstacle {
+    /// The client's next attempts will succeed, here or at another gateway. This is routine in a failover.
+    Temporary(String),
+    /// The client or an operator has to change something, or the session is outside its hours.
+    Lasting(String),
+}
 
 /// Connections that are not yet bound to a session, and the state needed to admit them.
 pub(super) struct Logons {
@@ -215,9 +224,12 @@ impl ClientSessions {
         if obstacle.is_none() && client.core.ownership.has_mark() {
             client.send_mark(now, &mut self.commands, out);
         }
-        if let Some(text) = obstacle {
+        if let Some(obstacle @ (Temporary(text) | Lasting(text))) = &obstacle {
             tracing::warn!(client = client.core.comp_id, text, "logon refused");
-            client.refuse_logon(now, &text);
+            match obstacle {
+                Temporary(_) => client.refuse_logon_for_now(now, text),
+                Lasting(_) => client.refuse_logon(now, text),
+            }
         } else {
             client.core.ownership.logon_requested_at = Some(now);
             client.core.ownership.queued_logon = Some(logon);
@@ -226,10 +238,10 @@ impl ClientSessions {
         }
     }
 
-    /// Returns the rejection text if the client cannot log on now.
-    fn logon_obstacle(&mut self, now: Nanos, index: usize, resets: bool) -> Option<String> {
+    /// Returns the reason if the client cannot log on now.
+    fn logon_obstacle(&mut self, now: Nanos, index: usize, resets: bool) -> Option<LogonObstacle> {
         if self.clients[index].core.delivery.latest() >= self.config.max_report && !resets {
-            return Some(super::logouts::NUMBERS_USED_UP.to_owned());
+            return Some(Lasting(super::logouts::NUMBERS_USED_UP.to_owned()));
         }
         let is_mismatched = self.exchange.is_open && self.contradicts_log(index);
         let is_alive = |received: &Nanos| now.since(*received) < GATEWAY_TIMEOUT;
@@ -240,27 +252,29 @@ impl ClientSessions {
         } else if !self.exchange.is_open {
             "the gateway is still catching up with the exchange; try again in a moment"
         } else if is_mismatched {
-            "this session is not configured as the exchange's log knows it: its operator has to fix that, and its gateway's log says how"
+            let text = "this session is not configured as the exchange's log knows it: its operator has to fix that, and its gateway's log says how";
+            return Some(Lasting(text.to_owned()));
         } else if self.exchange.accounts.trusted_token(self.clients[index].core.id).is_some()
             && !self.is_trusted(index)
         {
             // Require the token, because a logon replays the session's missed reports, which cover all its
             // customers.
-            "this session acts for API keys: log on with the token that an operator has given to `lockstep trust`"
+            let text = "this session acts for API keys: log on with the token that an operator has given to `lockstep trust`";
+            return Some(Lasting(text.to_owned()));
         } else if let Some(text) = self.clients[index].core.closed_text(now) {
-            return Some(text);
+            return Some(Lasting(text));
         } else if self.quotas.is_locked_out(now, index) {
             "the session was logged out for sending too many messages: log on again after a second"
         } else if let Some(gateway) = self.clients[index].core.ownership.competing_gateway(now)
             && self.logons.live_gateways.get(&gateway).is_some_and(is_alive)
         {
-            return Some(format!(
+            return Some(Temporary(format!(
                 "another client uses this session through gateway {gateway}: one client at a time does; log that one out first"
-            ));
+            )));
         } else {
             return None;
         };
-        Some(text.to_owned())
+        Some(Temporary(text.to_owned()))
     }
 
     /// Whether the session's configuration contradicts the replicated log, so that its client would trade for
@@ -370,7 +384,7 @@ impl ClientSessions {
                 text,
                 "the exchange core did not answer a logon in time: is the sequencer up, and an engine hot?"
             );
-            client.refuse_logon(now, text);
+            client.refuse_logon_for_now(now, text);
         }
     }
 }

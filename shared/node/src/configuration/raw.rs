@@ -348,7 +348,7 @@ section! {
         start_day: Option<Day>,
         /// Likewise.
         end_day: Option<Day>,
-        /// Messages of a session that can be resent. Older ones are gap-filled.
+        /// Messages of a session that are kept in memory for resends. Older reports are resent from the log.
         resend_messages: usize = 65_536,
         /// The same in bytes.
         resend_bytes: Size = "32MiB",

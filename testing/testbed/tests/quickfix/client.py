@@ -6,6 +6,10 @@ It takes commands on standard input, and answers each by a line of JSON:
   answers N    waits until N orders more have been answered
   settle       waits until every order has an outcome
   day          ends the session's day: the next one begins at once, with both numbers at 1, and with an order before the Logon
+  iceberg N    buys N shares, one with each fill, and waits until the order is accepted
+  stall        stops reading at the next report
+  attempts N   reads again, and waits until it has sent N more Logons
+  fills N      reads again, and waits until it has N fills in all; the answer lists their ExecIDs
   quit
 Each answer has: sent, unknown (ClOrdIDs of orders without an outcome), silence (the longest time without an answer while orders went out,
 in seconds, since the last command `settle`), logons (the MsgSeqNum of each Logon of the exchange), logouts (their texts).
@@ -37,18 +41,25 @@ class Broker(fix.Application):
         self.sent, self.known = [], set()
         self.heard_at, self.silence = None, 0.0
         self.logons, self.logouts = [], []
+        self.attempts = 0
+        self.fills: set[int] = set()
+        self.has_logged_on = threading.Event()
+        self.reads = threading.Event()
+        self.reads.set()
 
     def onCreate(self, sid):
         pass
 
     def onLogon(self, sid):
-        pass
+        self.has_logged_on.set()
 
     def onLogout(self, sid):
         pass
 
     def toAdmin(self, message, sid):
-        pass
+        with self.lock:
+            self.attempts += message.getHeader().getField(35) == "A"
+            self.lock.notify_all()
 
     def toApp(self, message, sid):
         pass
@@ -61,6 +72,7 @@ class Broker(fix.Application):
             self.logouts.append(message.getField(58) if message.isSetField(58) else "")
 
     def fromApp(self, message, sid):
+        self.reads.wait(5 * PATIENCE)
         # An ExecutionReport names its order by 11, a BusinessMessageReject by 379.
         names = [message.getField(tag) for tag in (11, 379) if message.isSetField(tag)]
         with self.lock:
@@ -69,6 +81,8 @@ class Broker(fix.Application):
                 self.silence = max(self.silence, now - self.heard_at)
             self.heard_at = now if self.rate else None
             self.known.update(names)
+            if message.isSetField(150) and message.getField(150) == "F":
+                self.fills.add(int(message.getField(17)))
             self.lock.notify_all()
 
     def order(self):
@@ -93,6 +107,23 @@ class Broker(fix.Application):
             fix.Session.sendToTarget(message, self.sid)
             time.sleep(pause)
 
+    def rest_iceberg(self, quantity: str) -> None:
+        self.has_logged_on.wait(PATIENCE)
+        message = self.order()
+        for tag, value in {38: quantity, 55: SYMBOL, 59: "0", 111: "1"}.items():
+            message.setField(tag, value)
+        fix.Session.sendToTarget(message, self.sid)
+        self.wait(lambda: not self.unknown())
+
+    def wait_for_fills(self, count: int) -> None:
+        """Gives up only when no new fill has arrived for a long time, so that a slow machine passes."""
+        self.reads.set()
+        seen, since = -1, time.monotonic()
+        while seen < count and time.monotonic() < since + PATIENCE:
+            if len(self.fills) > seen:
+                seen, since = len(self.fills), time.monotonic()
+            time.sleep(0.1)
+
     def unknown(self):
         return [clord for clord in self.sent if clord not in self.known]
 
@@ -109,7 +140,7 @@ class Broker(fix.Application):
     def account(self):
         with self.lock:
             return {"sent": len(self.sent), "unknown": self.unknown()[:20], "silence": round(self.silence, 3),
-                    "logons": self.logons[:], "logouts": self.logouts[:]}
+                    "logons": self.logons[:], "logouts": self.logouts[:], "fills": sorted(self.fills)}
 
 
 def initiator(broker, options, begins):
@@ -164,6 +195,16 @@ def main():
         elif command == "settle":
             broker.set_rate(0)
             broker.wait(lambda: not broker.unknown())
+        elif command == "iceberg":
+            broker.rest_iceberg(value[0])
+        elif command == "stall":
+            broker.reads.clear()
+        elif command == "attempts":
+            enough = broker.attempts + int(value[0])
+            broker.reads.set()
+            broker.wait(lambda enough=enough: broker.attempts >= enough)
+        elif command == "fills":
+            broker.wait_for_fills(int(value[0]))
         elif command == "day":
             engine.stop()
             del engine  # QuickFIX knows a session only once

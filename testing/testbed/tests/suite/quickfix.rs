@@ -5,6 +5,7 @@
 
 use crate::support;
 use crate::support::Cluster;
+use crate::support::client::Client;
 use launcher::LocalPlan;
 use node::Shutdown;
 use serde_json::Value;
@@ -12,6 +13,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use testing::skip::{has, needs};
+use wire::{Event, EventKind, SessionId};
 
 /// The longest allowed silence of the exchange, in seconds. It is below two heartbeat intervals, the time that a client waits for a
 /// missing message.
@@ -124,4 +126,71 @@ fn a_quickfix_client_trades_through_each_change_of_gateway_and_into_the_next_day
     assert!(matches!(logons[before..], [2..1_000]), "the numbers begin anew with the day: {state}");
     drop(broker);
     running.stop();
+}
+
+/// The ExecIDs of the broker's fills in a logger's journal.
+fn logged_fills(cluster: &Cluster) -> Vec<u64> {
+    let configuration = cluster.cluster.configuration();
+    let journal = configuration.data_of(configuration.event_loggers().next().unwrap()).join("events");
+    let (mut tail, mut fills) =
+        (journal::Tail::open(&journal, journal::Stream::Events, 1).unwrap(), Vec::new());
+    while let mut piece @ [_, ..] = tail.next_piece().unwrap() {
+        while let Ok(prelude) = wire::prelude::peek(piece) {
+            let length = usize::from(prelude.length);
+            let header = *Event::read(&piece[..length]).unwrap().header();
+            if header.recipient() == SessionId(50) && header.kind == EventKind::Filled as u8 {
+                fills.push({ header.outbound }.0);
+            }
+            piece = &piece[length.next_multiple_of(8)..];
+        }
+    }
+    fills
+}
+
+#[test]
+fn quickfix_has_every_fill_of_the_log_after_a_stall_a_killed_gateway_refused_logons_and_a_new_day() {
+    let python = std::env::var("LOCKSTEP_PYTHON").unwrap_or_else(|_| "python3".to_owned());
+    if !has(needs::QUICKFIX, &python, &["-c", "import quickfix"]) {
+        return;
+    }
+    let more = "[[session]]\nid = 50\ncomp_id = \"BROKER\"\nparticipant = 1\nreset = \"daily\"\n".to_owned();
+    let mut running = Cluster::start(&LocalPlan { gateways: 2, sessions: 3, more, ..LocalPlan::default() });
+    let store = tempfile::tempdir().unwrap();
+    let mut broker = Broker::start(&python, &running, store.path());
+    let mut total = 0;
+    // One order makes this many fills while the broker does not read.
+    let mut sweep = |broker: &mut Broker, running: &Cluster, fills: usize| {
+        broker.run(&format!("iceberg {fills}"));
+        broker.run("stall");
+        let mut seller = Client::log_on_as("CLIENT2", Box::new(Client::connect(running.fix_addresses()[1])));
+        seller
+            .send("D", &format!("11=sale{fills}|55=AMZN|54=2|38={fills}|40=2|44=1.00|60=20260101-00:00:00|"));
+        total += fills;
+        testing::wait::until("the fills are in the journal", || logged_fills(running).len() == total);
+    };
+    let check = |broker: &mut Broker, running: &Cluster, when: &str| {
+        let logged = logged_fills(running);
+        let state = broker.run(&format!("fills {}", logged.len()));
+        let received: Vec<_> = state["fills"].as_array().unwrap().iter().filter_map(Value::as_u64).collect();
+        assert!(received == logged, "{when}: {} of {} fills", received.len(), logged.len());
+    };
+
+    sweep(&mut broker, &running, 40_000);
+    operator(&running, &["drain", "gateway-2"]);
+    running.cluster.kill("gateway-1").unwrap();
+    let refused = broker.run("attempts 4");
+    assert_eq!(refused["logouts"].as_array().unwrap().len(), 0, "{}", refused["logouts"]);
+    operator(&running, &["return", "gateway-2"]);
+    check(&mut broker, &running, "a gateway was killed, and the other one refused Logons");
+
+    sweep(&mut broker, &running, 120_000);
+    check(&mut broker, &running, "the client stalled");
+
+    for words in [&["phase", "--all", "closed"][..], &["end-day"], &["phase", "--all", "continuous"]] {
+        operator(&running, words);
+    }
+    broker.run("day");
+    broker.run("settle");
+    sweep(&mut broker, &running, 10);
+    check(&mut broker, &running, "the next day has begun");
 }

@@ -108,6 +108,7 @@ pub static FIX42: Dictionary = Dictionary {
             ],
         ),
         MessageRule::plain("9", &[37, 11, 41, 39, 434], &[60, 102, 58]),
+        super::fix44::NEWS,
         MessageRule::plain("j", &[372, 380], &[45, 379, 58]),
         MessageRule {
             groups: &[super::fix44::TICK_RULES],
@@ -151,8 +152,8 @@ static FORMATS: [Format; 447] = by_tag(&[
     (
         Format::Count,
         &[
-            7, 9, 16, 34, 36, 45, 78, 90, 93, 95, 146, 212, 295, 296, 348, 350, 354, 362, 364, 369, 382, 383,
-            384, 386,
+            7, 9, 16, 33, 34, 36, 45, 78, 90, 93, 95, 146, 212, 295, 296, 348, 350, 354, 362, 364, 369, 382,
+            383, 384, 386,
         ],
     ),
     (Format::Int, &[108, 304, 315, 371, 393]),

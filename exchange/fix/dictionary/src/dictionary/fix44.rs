@@ -155,6 +155,7 @@ pub static FIX44: Dictionary = Dictionary {
             )
         },
         MessageRule::plain("9", &[37, 11, 41, 39, 434], &[60, 102, 58]),
+        NEWS,
         MessageRule::plain("j", &[372, 380], &[45, 379, 58]),
         MessageRule::plain("r", &[37, 530, 531], &[11, 60, 532, 533, 58]),
         MessageRule {
@@ -245,9 +246,9 @@ static FORMATS: [Format; 957] = by_tag(&[
     (
         Format::Count,
         &[
-            7, 9, 16, 34, 36, 45, 78, 90, 93, 95, 136, 146, 212, 232, 295, 296, 348, 350, 354, 362, 364, 369,
-            382, 383, 384, 386, 453, 454, 457, 518, 534, 539, 555, 604, 618, 621, 627, 630, 683, 711, 789,
-            802, 804, 864, 870, 887,
+            7, 9, 16, 33, 34, 36, 45, 78, 90, 93, 95, 136, 146, 212, 232, 295, 296, 348, 350, 354, 362, 364,
+            369, 382, 383, 384, 386, 453, 454, 457, 518, 534, 539, 555, 604, 618, 621, 627, 630, 683, 711,
+            789, 802, 804, 864, 870, 887,
         ],
     ),
     (
@@ -355,3 +356,9 @@ static FORMATS: [Format; 957] = by_tag(&[
         &[167],
     ),
 ]);
+
+/// News(B), which tells a client that reports are no longer available. FIX 4.2 has the same layout.
+pub(super) const NEWS: MessageRule = MessageRule {
+    groups: &[Group { count: 33, first: 58, others: &[], groups: &[] }],
+    ..MessageRule::plain("B", &[148, 33], &[])
+};

@@ -163,12 +163,12 @@ impl ClientSessions {
                         client = core.comp_id,
                         below,
                         count,
-                        "the client asks for messages that another gateway sent"
+                        "the client asks for messages that are not in the outbox"
                     );
                     if !exchange.instruments.rules.has_attachments() {
                         fix.session.request_resend(now, REQUESTS_ASKED_AGAIN);
                     }
-                    let events = fix.recall_messages(now, core.id, below - count);
+                    let events = fix.recall_messages(now, core, below - count..below);
                     self.work.missing_events.extend(events.map(|reports| (reports, exchange.last_event)));
                 }
                 fix::Output::LogonRequested(logon) => {
@@ -401,11 +401,14 @@ impl ClientSessions {
     // -- resends --------------------------------------------------------------------------------------------
 
     /// Schedules the next chunk of a resend for the next duty cycle, so that other clients are served in
-    /// between. The resend pauses while sending is blocked.
+    /// between. The resend pauses while sending is blocked or messages are being fetched.
     #[inline]
     pub(in crate::session) fn queue_resend(&mut self, index: usize) {
         let client = &self.clients[index];
-        if client.fix.session.is_resending() && !client.core.is_send_blocked() {
+        if client.fix.session.is_resending()
+            && !client.fix.session.awaits_recall()
+            && !client.core.is_send_blocked()
+        {
             self.work.resends.insert(index);
         }
     }

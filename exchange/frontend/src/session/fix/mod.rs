@@ -7,6 +7,7 @@ mod inbound;
 mod poss_dup;
 mod recall;
 mod refusal_log;
+mod report_numbers;
 
 use crate::fix::reports::{self, ReportContext};
 use crate::session::core::Ownership;
@@ -33,10 +34,9 @@ pub(crate) struct FixSession {
     /// The number of Logons rejected while this gateway did not own the session. Each rejection's Logout
     /// consumed an outbound sequence number.
     refused_logons: u64,
-    /// The delivery watermark inherited from the previous owner, and the last report number before the
-    /// takeover.
-    inherited: (DeliveryMark, ReportSeq),
-    pub(super) recall: Option<MessageRecall>,
+    /// The session's last event before this gateway took it over.
+    last_inherited: ReportSeq,
+    pub(super) recall: Option<Box<MessageRecall>>,
     /// Requests below this MsgSeqNum were sent to a gateway that failed, so its responses are unknown.
     orphaned_below: u64,
     /// Requests below this MsgSeqNum either reached the exchange or were rejected by another gateway. Only
@@ -61,7 +61,7 @@ impl FixSession {
             session: Session::new(config, outbox.into()),
             reset_logon_seq: 0,
             refused_logons: 0,
-            inherited: Default::default(),
+            last_inherited: ReportSeq(0),
             recall: None,
             orphaned_below: 0,
             uncertain_below: 0,
@@ -81,7 +81,8 @@ impl FixSession {
             self.forget_requests();
             self.session.take_over(numbers.next_client_seq.into(), next_out);
             let mark = DeliveryMark { report: numbers.told, seq: numbers.marked };
-            self.inherited = (mark, ReportSeq(opened.0.saturating_sub(1)).max(mark.report));
+            self.session.outbox_mut().note_report(mark);
+            self.last_inherited = ReportSeq(opened.0.saturating_sub(1)).max(mark.report);
             self.uncertain_below = numbers.next_client_seq.into();
         } else {
             // The log may overestimate the outbound sequence numbers used, and would ignore lower ones, so
@@ -146,10 +147,27 @@ impl FixSession {
         }
     }
 
-    /// Whether so many messages wait during a resend that the outbox would soon drop some that the client has
-    /// not received.
+    /// Sends a News message (B) that tells the client which reports it will never receive.
+    pub(super) fn announce_loss(&mut self, now: Nanos, lost: fmt::Arguments<'_>) {
+        let client = &self.session.config().target;
+        tracing::warn!(client, "told the client that these are no longer available: {lost}");
+        self.session.send(now, msg_type::NEWS, |f| {
+            f.str(tags::HEADLINE, "Reports are missing");
+            f.u64(tags::NO_LINES_OF_TEXT, 1);
+            f.text(
+                tags::TEXT,
+                format_args!(
+                    "no longer available: {lost}; reconcile your orders and fills with the exchange"
+                ),
+            );
+        });
+    }
+
+    /// Whether a long resend is under way. New reports then stay in the log, because the client could only
+    /// queue them, and they would evict messages that it has not received.
     pub(super) fn has_backlog(&self) -> bool {
         self.session.resend_backlog() > self.max_waiting
+            || self.recall.as_ref().is_some_and(|recall| recall.is_long_search())
     }
 
     /// Writes the FIX report for an event, if it needs one. `is_uncertain` sets PossResend (97), for events
@@ -161,8 +179,12 @@ impl FixSession {
         is_uncertain: bool,
         context: ReportContext<'_>,
     ) -> Result<(), FrameError> {
-        if is_for_fix(event) && !self.poss_dup.handle_event(&event.data()?) {
-            self.write_for_event(is_uncertain, |session| reports::report(session, now, event, context))?;
+        if is_for_fix(event)
+            && !self.poss_dup.handle_event(&event.data()?)
+            && self.write_for_event(is_uncertain, |session| reports::report(session, now, event, context))?
+        {
+            let sent = DeliveryMark { report: event.header().report, seq: self.session.next_out() - 1 };
+            self.session.outbox_mut().note_report(sent);
         }
         Ok(())
     }

@@ -1,147 +1,290 @@
-//! Serves a ResendRequest for messages that another gateway sent, which is called a *recall*. Those messages
-//! are not in this gateway's outbox. Reports are rebuilt from the events in the log, and the other gateway's
+//! Serves a ResendRequest for messages that are not in the outbox, because another gateway sent them or they
+//! were evicted. This is called a *recall*. Reports are rebuilt from the events in the log, and a gateway's
 //! own rejections come from [its records](super::refusal_log).
+//!
+//! The log does not store the MsgSeqNum of each report. Counting back from a report whose number is known, a
+//! recall gives every report the highest number that it could have had. The client may therefore receive
+//! reports that it already has, marked with PossResend (97), but it never misses one.
+//!
+//! Numbers are assigned backwards and messages are sent forwards, so a recall has two passes. The first reads
+//! the events from the newest to the oldest, and notes only which numbers each chunk gets. The second fetches
+//! each chunk again when the client is ready for it. Only one chunk of events is in memory at a time, and a
+//! recall that fits into one chunk needs a single fetch.
 
 use super::poss_dup::is_never_reported;
 use super::refusal_log::{self, RecordedAnswer};
 use super::{FixSession, is_for_fix};
 use crate::fix::reports::{self, ReportContext};
+use crate::session::core::SessionCore;
 use crate::session::delivery::{DeliveryMark, events};
 use archive::ReportRange;
-use fix::{MemoryOutbox, Session};
+use fix::{MemoryOutbox, Outbox, Session};
 use std::collections::BTreeMap;
+use std::ops::Range;
 use wire::event::RejectReason;
-use wire::{Event, EventData, FrameError, Nanos, ReportSeq, SessionId};
+use wire::{Event, EventData, FrameError, Nanos, ReportSeq};
 
-/// The maximum number of reports to rebuild for a resend. Older ones are gap-filled.
-const MAX_RECALLED: u32 = 16_384;
-/// The maximum number of gateway rejections to recover for a resend: four times the default capacity of a
-/// gateway's own resend store.
+/// The number of events in one fetch. Other sessions wait while these are encoded.
+const EVENTS_PER_CHUNK: u32 = 1_024;
+
+/// The maximum number of gateway rejections to recover for a resend. Unlike reports, they all stay in memory
+/// during the recall. The client is told if older ones are left out.
 const MAX_RECALLED_ANSWERS: usize = 1 << 18;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Events, and the sequence numbers under which their reports are resent.
+#[derive(Clone)]
+struct Chunk {
+    events: ReportRange,
+    numbers: Range<u64>,
+}
+
+/// A recall in progress.
 pub(crate) struct MessageRecall {
-    /// The events that are being fetched.
-    pub(crate) events: ReportRange,
-    /// The first MsgSeqNum that the client is missing.
-    from: u64,
+    /// The sequence numbers to rebuild.
+    numbers: Range<u64>,
+    /// The newest report to rebuild, and the highest number that it can have had.
+    newest: DeliveryMark,
+    /// Reports up to this one were delivered before the sequence numbers were last reset.
+    before_reset: ReportSeq,
+    /// Whether the first pass has reached the last reset, before which no recorded rejection applies.
+    has_all_answers: bool,
+    /// Recorded rejections by their sequence numbers.
+    answers: BTreeMap<u64, RecordedAnswer>,
+    /// The result of the first pass so far, newest first. The chunks' numbers are contiguous.
+    chunks: Vec<Chunk>,
+    /// The events that have been requested from a logger.
+    fetching: Option<ReportRange>,
+    /// The highest number that may have carried a message which cannot be rebuilt.
+    lost_upto: Option<u64>,
+    /// The value of `lost_upto` that the client was last told about.
+    announced_loss: Option<u64>,
+}
+
+/// Encodes reports into an outbox instead of a connection.
+struct Encoder<'a> {
+    session: Session<MemoryOutbox>,
+    context: ReportContext<'a>,
+}
+
+impl Encoder<'_> {
+    /// Encodes the report for `event`, and returns whether there is one.
+    fn encode(&mut self, event: &Event<'_>) -> Result<bool, FrameError> {
+        Ok(is_for_fix(event)
+            && !is_never_reported(&event.data()?)
+            && reports::report(&mut self.session, event.header().timestamp, event, self.context)?)
+    }
+}
+
+impl MessageRecall {
+    pub(crate) fn is_fetching(&self, events: &ReportRange) -> bool {
+        self.fetching == Some(*events)
+    }
+
+    /// Whether the recall has turned out to need several chunks, and is still in its first pass.
+    pub(super) fn is_long_search(&self) -> bool {
+        !self.chunks.is_empty() && !self.unassigned().is_empty()
+    }
+
+    /// The numbers that belong to no chunk yet. The first pass ends when there are none.
+    fn unassigned(&self) -> Range<u64> {
+        self.numbers.start..self.chunks.last().map_or(self.numbers.end, |chunk| chunk.numbers.start)
+    }
+
+    /// Those of `numbers` that may have carried a report, in descending order.
+    fn free(&self, numbers: &Range<u64>) -> impl Iterator<Item = u64> {
+        let numbers = numbers.start..numbers.end.min(self.newest.seq + 1);
+        numbers.rev().filter(|seq| !self.answers.contains_key(seq))
+    }
+
+    /// Notes the recorded rejections and the sequence number resets among `events`. A rejection is recorded
+    /// after it is sent, so the first pass finds it before any report that could take its number.
+    fn collect_answers(&mut self, events: &[Event<'_>]) -> Result<(), FrameError> {
+        let unassigned = self.unassigned();
+        for event in events.iter().rev().filter(|event| is_for_fix(event)) {
+            match event.data()? {
+                EventData::SessionNumbers(numbers) => {
+                    self.has_all_answers |= numbers.next_client_seq == 1;
+                    // Reports that were undelivered at a reset are sent under the new numbers, so the
+                    // boundary is the delivery watermark and not the reset's own event.
+                    if numbers.marked == 0 {
+                        self.before_reset = self.before_reset.max(numbers.told);
+                    }
+                }
+                // Ignore a record from a gateway that had already lost the session. The new owner asked the
+                // client to resend those requests.
+                EventData::StatusRejected(rejected) if rejected.reason == RejectReason::NotLoggedOn => {}
+                _ if self.has_all_answers => {}
+                _ => {
+                    let answers = refusal_log::recorded(event.attachments());
+                    for answer in answers.filter(|answer| unassigned.contains(&answer.seq)) {
+                        self.answers.entry(answer.seq).or_insert(answer);
+                    }
+                    while self.answers.len() > MAX_RECALLED_ANSWERS {
+                        self.lost_upto = self.lost_upto.max(self.answers.pop_first().map(|(seq, _)| seq));
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the reports of a chunk its highest free numbers, and returns them newest first. Notes a loss if
+    /// a number is left for an event that the loggers did not send.
+    fn assign_numbers<'e>(
+        &mut self,
+        chunk: &Chunk,
+        events: &'e [Event<'e>],
+        encoder: &mut Encoder<'_>,
+    ) -> Result<Vec<(u64, &'e Event<'e>)>, FrameError> {
+        let oldest = chunk.events.behind.max(self.before_reset).0 + 1;
+        let newest = chunk.events.upto.min(self.newest.report).0;
+        let report_of = |event: &Event<'_>| { event.header().report }.0;
+        let (mut numbered, mut lost_upto) = (Vec::new(), self.lost_upto);
+        let mut free = self.free(&chunk.numbers).peekable();
+        for report in (oldest..=newest).rev() {
+            let Some(&seq) = free.peek() else { break };
+            let Ok(at) = events.binary_search_by_key(&report, report_of) else {
+                lost_upto = lost_upto.max(Some(seq));
+                continue;
+            };
+            // An event without a message must not take a number, or it would displace an older report.
+            if encoder.encode(&events[at])? {
+                numbered.push((seq, &events[at]));
+                free.next();
+            }
+        }
+        drop(free);
+        self.lost_upto = lost_upto;
+        Ok(numbered)
+    }
+
+    /// Completes a step of the first pass, and returns the next older events if those are needed.
+    /// `lowest_used` is the number of the chunk's oldest report.
+    fn add_chunk(&mut self, chunk: Chunk, lowest_used: Option<u64>, is_removed: bool) -> Option<ReportRange> {
+        let Chunk { events, numbers } = chunk;
+        let rest = numbers.start..lowest_used.unwrap_or(numbers.end);
+        let needs_records = events.behind > self.newest.report;
+        // Retention removes the oldest events first, so the search ends at a chunk that is gone entirely.
+        let is_exhausted = is_removed && self.lost_upto.is_some();
+        let needs_reports = !is_exhausted && self.free(&rest).next().is_some();
+        if events.behind <= self.before_reset || !(needs_records || needs_reports) {
+            self.chunks.push(Chunk { events, numbers });
+            return None;
+        }
+        self.chunks.push(Chunk { events, numbers: rest.end..numbers.end });
+        let behind = ReportSeq(events.behind.0.saturating_sub(EVENTS_PER_CHUNK));
+        Some(ReportRange { behind, upto: events.behind, ..events })
+    }
+
+    /// Merges the `numbered` reports with the recorded rejections among `numbers`.
+    fn messages(
+        &self,
+        numbers: Range<u64>,
+        numbered: &[(u64, &Event<'_>)],
+        mut encoder: Encoder<'_>,
+    ) -> Result<MemoryOutbox, FrameError> {
+        *encoder.session.outbox_mut() = MemoryOutbox::new(usize::MAX, usize::MAX);
+        encoder.session.set_possible_resend(true);
+        let mut answers = self.answers.range(numbers).map(|(_, answer)| answer).peekable();
+        for &(seq, event) in numbered.iter().rev() {
+            while let Some(answer) = answers.next_if(|answer| answer.seq < seq) {
+                answer.put(encoder.session.outbox_mut());
+            }
+            encoder.session.resume(1, seq);
+            encoder.encode(event)?;
+        }
+        answers.for_each(|answer| answer.put(encoder.session.outbox_mut()));
+        Ok(std::mem::take(encoder.session.outbox_mut()))
+    }
 }
 
 impl FixSession {
-    /// Starts rebuilding the messages from MsgSeqNum `from` on, and returns the events to fetch. If there are
-    /// none, completes the recall immediately.
+    /// Starts or continues rebuilding the messages with these sequence numbers. Returns the events to fetch,
+    /// unless none are needed or a fetch is already under way.
     pub(super) fn recall_messages(
         &mut self,
         now: Nanos,
-        session: SessionId,
-        from: u64,
+        core: &SessionCore,
+        numbers: Range<u64>,
     ) -> Option<ReportRange> {
-        if let Some(recall) = &mut self.recall {
-            // Extend the recall in progress to cover this request too.
-            recall.from = recall.from.min(from);
-            return None;
+        // A client that repeats its request while it waits must not restart the first pass.
+        if let Some(recall) = self.recall.as_mut().filter(|recall| recall.numbers.contains(&numbers.start)) {
+            if recall.fetching.is_some() {
+                return None;
+            }
+            let chunk = recall.chunks.iter().find(|chunk| chunk.numbers.contains(&numbers.start));
+            recall.fetching = chunk.map(|chunk| chunk.events);
+            return recall.fetching;
         }
-        let events = self.events_to_recall(session, self.missed_reports(from, 0));
-        if events.behind == events.upto {
+        let outbox = self.session.outbox();
+        let newest = outbox.reports.last_below(numbers.end);
+        // The search starts after the newest report, because later events may hold records of rejections.
+        let last =
+            if outbox.evicted_below().is_some() { core.delivery.latest() } else { self.last_inherited };
+        let most_reports = u32::try_from((newest.seq + 1).saturating_sub(numbers.start)).unwrap_or(u32::MAX);
+        let behind =
+            newest.report.0.saturating_sub(most_reports).max(last.0.saturating_sub(EVENTS_PER_CHUNK));
+        if behind >= last.0 || numbers.is_empty() {
+            self.recall = None;
             self.session.answer_recall(now, Default::default());
             return None;
         }
-        self.recall = Some(MessageRecall { events, from });
-        Some(events)
+        let fetching = Some(ReportRange { session: core.id, behind: ReportSeq(behind), upto: last });
+        self.recall = Some(Box::new(MessageRecall {
+            numbers,
+            newest,
+            before_reset: ReportSeq(0),
+            has_all_answers: false,
+            answers: BTreeMap::new(),
+            chunks: Vec::new(),
+            fetching,
+            lost_upto: None,
+            announced_loss: None,
+        }));
+        fetching
     }
 
-    /// An upper bound on the number of trailing reports that the client has missed since MsgSeqNum `from`.
-    /// Recorded rejections occupy `answers` sequence numbers, and each remaining number carried at most one
-    /// event.
-    fn missed_reports(&self, from: u64, answers: usize) -> u32 {
-        let numbers = (self.inherited.0.seq + 1).saturating_sub(from + answers as u64);
-        u32::try_from(numbers).unwrap_or(u32::MAX).min(MAX_RECALLED)
-    }
-
-    /// Returns the range of the last `count` events delivered by the previous owner, plus the later events up
-    /// to the takeover. The later ones are needed because rejections are recorded after they are sent.
-    fn events_to_recall(&self, session: SessionId, count: u32) -> ReportRange {
-        let (DeliveryMark { report, .. }, last) = self.inherited;
-        let upto = last.min(ReportSeq(report.0.saturating_add(MAX_RECALLED)));
-        ReportRange { session, behind: ReportSeq(report.0.saturating_sub(count)), upto }
-    }
-
-    /// Rebuilds the missed messages from the fetched events. Recorded rejections keep their original sequence
-    /// numbers, and reports get the highest numbers that they could have had. Returns a wider range to fetch
-    /// if too few of the events produce a report.
+    /// Handles the events `wanted`, which a recall has fetched. Returns the next events to fetch during the
+    /// first pass. Afterwards it passes the chunk's messages to the session.
     pub(in crate::session) fn answer_recall(
         &mut self,
         now: Nanos,
-        MessageRecall { events: range, from }: MessageRecall,
+        wanted: ReportRange,
         fetched: &[u8],
         context: ReportContext<'_>,
     ) -> Result<Option<ReportRange>, FrameError> {
-        let write = |to: &mut Session<MemoryOutbox>, event: &Event<'_>| {
-            reports::report(to, event.header().timestamp, event, context)
-        };
-        let (mark, mut past) =
-            (self.inherited.0, Session::new(self.session.config().clone(), MemoryOutbox::default()));
-        let (mut reported, mut answers) = (Vec::new(), BTreeMap::new());
-        for event in events(fetched).filter(|event| event.as_ref().map_or(true, is_for_fix)) {
-            let event = event?;
-            collect_answers(&event, from, &mut answers)?;
-            // Keep only events that produce a message. Any other event would take up a sequence number and
-            // displace a report, which the client would then never get.
-            if { event.header().report } <= mark.report
-                && !is_never_reported(&event.data()?)
-                && write(&mut past, &event)?
-            {
-                reported.push(event);
-            }
+        let Some(recall) = &mut self.recall else { return Ok(None) };
+        let events = events(fetched).collect::<Result<Vec<_>, _>>()?;
+        let session = Session::new(self.session.config().clone(), MemoryOutbox::default());
+        let mut encoder = Encoder { session, context };
+
+        let known = recall.chunks.iter().find(|chunk| chunk.events == wanted).cloned();
+        let is_first_pass = known.is_none();
+        let chunk = known.unwrap_or_else(|| Chunk { events: wanted, numbers: recall.unassigned() });
+        if is_first_pass {
+            recall.collect_answers(&events)?;
         }
-        let missed = self.missed_reports(from, answers.range(..=mark.seq).count());
-        let examined = mark.report.0 - range.behind.0;
-        if reported.len() < missed as usize
-            && range.behind.0 > 0
-            && !fetched.is_empty()
-            && examined <= MAX_RECALLED
-        {
-            let events = self.events_to_recall(range.session, missed.max(2 * examined));
-            self.recall = Some(MessageRecall { events, from });
-            return Ok(Some(events));
+        let numbered = recall.assign_numbers(&chunk, &events, &mut encoder)?;
+        let lowest_used = numbered.last().map(|(seq, _)| *seq);
+        recall.fetching =
+            is_first_pass.then(|| recall.add_chunk(chunk.clone(), lowest_used, events.is_empty())).flatten();
+        if recall.fetching.is_some() {
+            return Ok(recall.fetching);
         }
-        let free = (from..=mark.seq).rev().filter(|seq| !answers.contains_key(seq));
-        let numbered: Vec<_> = reported.iter().rev().take(missed as usize).zip(free).collect();
-        *past.outbox_mut() = MemoryOutbox::new(usize::MAX, usize::MAX);
-        past.set_possible_resend(true);
-        let mut answers = answers.into_values().peekable();
-        for (event, seq) in numbered.into_iter().rev() {
-            while let Some(answer) = answers.next_if(|answer| answer.seq < seq) {
-                answer.put(past.outbox_mut());
-            }
-            past.resume(1, seq);
-            write(&mut past, event)?;
+
+        let messages = recall.messages(chunk.numbers.clone(), &numbered, encoder)?;
+        let (first, lost_upto) = (recall.numbers.start, recall.lost_upto);
+        let is_new_loss = std::mem::replace(&mut recall.announced_loss, lost_upto) != lost_upto;
+        if chunk.numbers.end == recall.numbers.end {
+            self.recall = None;
         }
-        answers.for_each(|answer| answer.put(past.outbox_mut()));
-        self.session.answer_recall(now, std::mem::take(past.outbox_mut()).into());
+        self.session.answer_recall_in_part(now, messages.into(), chunk.numbers);
+        if let Some(last) = lost_upto.filter(|_| is_new_loss) {
+            self.announce_loss(
+                now,
+                format_args!("reports that were sent with MsgSeqNum(34) {first} to {last}"),
+            );
+        }
         Ok(None)
     }
-}
-
-/// Adds the gateway rejections recorded in `event` to `to`, if their MsgSeqNum is at least `from`.
-fn collect_answers(
-    event: &Event<'_>,
-    from: u64,
-    to: &mut BTreeMap<u64, RecordedAnswer>,
-) -> Result<(), FrameError> {
-    match event.data()? {
-        // The sequence numbers were reset, so earlier rejections no longer apply.
-        EventData::SessionNumbers(numbers) if numbers.next_client_seq == 1 => to.clear(),
-        // Ignore a record from a gateway that had already lost the session. The new owner asked the client to
-        // resend those requests.
-        EventData::StatusRejected(rejected) if rejected.reason == RejectReason::NotLoggedOn => {}
-        _ => {
-            let answers = refusal_log::recorded(event.attachments()).filter(|answer| answer.seq >= from);
-            to.extend(answers.map(|answer| (answer.seq, answer)));
-            while to.len() > MAX_RECALLED_ANSWERS {
-                to.pop_first();
-            }
-        }
-    }
-    Ok(())
 }

@@ -12,7 +12,9 @@
 //! processes it and every logger stores it.
 
 use super::poss_dup::refused_upto;
+use super::report_numbers::ReportNumbers;
 use crate::session::client::ClientSession;
+use crate::session::delivery::DeliveryMark;
 use crate::session::{ClientSessions, Out};
 use fix::{Fields, MemoryOutbox, Outbox, SOH, Sent};
 use frontend::Pressure;
@@ -52,6 +54,9 @@ struct Head {
 #[derive(Debug, Default)]
 pub(crate) struct RecordingOutbox {
     messages: MemoryOutbox,
+    /// The number of messages that had been evicted when the outbox was last cleared.
+    earlier_evictions: u64,
+    pub(super) reports: ReportNumbers,
     /// Suspends recording while messages are written that can be rebuilt from events.
     pub(super) is_paused: bool,
     records: VecDeque<Vec<u8>>,
@@ -102,6 +107,12 @@ fn attach(record: &[u8], to: &mut AttachmentBuffer) {
 }
 
 impl RecordingOutbox {
+    /// Records the sequence number under which a report was sent.
+    #[inline]
+    pub(super) fn note_report(&mut self, sent: DeliveryMark) {
+        self.reports.push(sent, || self.messages.next_from(0));
+    }
+
     pub(super) fn waiting_records(&self) -> usize {
         self.records.len()
     }
@@ -136,8 +147,10 @@ impl Outbox for RecordingOutbox {
     #[inline]
     fn put(&mut self, seq: u64, sent: Sent<'_>, body: &[u8]) {
         self.messages.put(seq, sent, body);
-        // Record only rejections. A client can simply request reference data again.
-        if let (false, &[msg_type @ (b'3' | b'j' | b'8' | b'9' | b'r')]) = (self.is_paused, sent.msg_type) {
+        // Record only rejections and notices of lost reports. A client can simply request reference data again.
+        if let (false, &[msg_type @ (b'3' | b'j' | b'8' | b'9' | b'r' | b'B')]) =
+            (self.is_paused, sent.msg_type)
+        {
             self.add_answer(seq, sent.sending_time, msg_type, body);
         }
     }
@@ -157,6 +170,11 @@ impl Outbox for RecordingOutbox {
     fn clear(&mut self) {
         self.messages.clear();
         self.records.clear();
+        (self.earlier_evictions, self.reports) = (self.messages.forgotten(), ReportNumbers::default());
+    }
+
+    fn evicted_below(&self) -> Option<u64> {
+        self.messages.next_from(0).filter(|_| self.messages.forgotten() > self.earlier_evictions)
     }
 }
 

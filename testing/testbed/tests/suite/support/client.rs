@@ -38,9 +38,12 @@ impl Client {
             let mut client = Self::begin_logon("CLIENT1", Box::new(stream.expect("it has connected")), "");
             let mut bytes = [0; 4_096];
             while !client.received.contains("|35=") {
-                let read = client.stream.read(&mut bytes).unwrap_or(0);
-                client.received += &String::from_utf8_lossy(&bytes[..read]).replace('\x01', "|");
                 assert!(client.clock.now() < until, "the gateway accepts no logon: {}", client.received);
+                let read = match client.stream.read(&mut bytes) {
+                    Ok(0) => break,
+                    read => read.unwrap_or(0),
+                };
+                client.received += &String::from_utf8_lossy(&bytes[..read]).replace('\x01', "|");
             }
             if client.received.contains("|35=A|") {
                 client.wait_for("|35=A|");

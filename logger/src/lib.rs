@@ -25,7 +25,7 @@
 //! - A record known to be committed is never discarded. If a new history lacks it, it is copied aside
 //!   (`set_aside`).
 //! - The event journal holds only events of committed commands.
-//! - Damage is repaired from other copies. The incarnation ends only if the damage may extend to the end of
+//! - Damage is repaired from other copies. Damage ends the incarnation only if it may extend to the end of
 //!   the log or no intact copy exists.
 //! - History is served over TCP by a separate thread, which only reads the journals.
 //!

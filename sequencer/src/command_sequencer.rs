@@ -2,7 +2,7 @@
 //!
 //! Each gateway incarnation (an *instance*) sends its own numbered stream over an unreliable transport. This
 //! module drops duplicates, requests retransmission of gaps, and validates each command before sequencing it.
-//! Every command is therefore sequenced exactly once, in the order in which its gateway sent it. That holds
+//! Each stream is therefore sequenced in the order sent, without gaps or duplicates. That also holds
 //! across failovers, because a new leader resumes each stream where the adopted log ends.
 //!
 //! Sequencing an instance's `GatewayOpen` fences the gateway's older incarnations. Once that frame commits,

@@ -18,8 +18,8 @@
 //!
 //! # Invariants
 //!
-//! - The commands of a gateway incarnation are sequenced exactly once and in the order sent, even across
-//!   epochs.
+//! - The commands of a gateway incarnation are sequenced in the order sent, without gaps or duplicates, even
+//!   across epochs.
 //! - Timestamps never decrease, except at an operator's `ResetTime`.
 //! - A sequencer starts and continues an epoch only while its clock is confirmed by a majority of the
 //!   loggers' hosts and no majority contradicts it.

@@ -71,8 +71,8 @@ impl Exchange {
         }
     }
 
-    /// When rules version 6 is activated, marks every participant that already has a restricted account as
-    /// limited.
+    /// When rules version 6 is activated, marks a participant as limited if one of its accounts already has
+    /// non-default risk limits or a non-default trading permission.
     pub(crate) fn find_limited_participants(&mut self) {
         let restricts = |limits: &RiskLimits, permission| {
             *limits != RiskLimits::default() || permission != Permission::Trade

@@ -203,7 +203,8 @@ impl Acceptor {
         self.session.map(|session| session.next)
     }
 
-    /// Rewinds the next expected frame to `seq` after a failed append, usually caused by a full disk.
+    /// Sets the next expected frame to `seq`: after a failed append, or when the logger resubscribes or
+    /// fetches from another position.
     pub fn expect_again(&mut self, seq: Seq) {
         if let Some(session) = &mut self.session {
             session.next = seq;

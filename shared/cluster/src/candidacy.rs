@@ -6,7 +6,8 @@
 //! accepted a loss.
 //!
 //! Sequencers store nothing on disk, so the candidate fetches any missing frames from the logger that holds
-//! the adopted log. If that logger stops responding, the candidate chooses again without it.
+//! the adopted log. If that logger stops responding, the candidate discards its response and chooses again
+//! once it has a quorum.
 
 use crate::electorate::{Electorate, Voter};
 use crate::planted::{Fault, planted};

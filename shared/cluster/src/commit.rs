@@ -1,8 +1,8 @@
 //! The commit rule: a frame is committed once a majority of the epoch's voting loggers has acknowledged it in
 //! that epoch.
 //!
-//! A committed frame survives every failover. Acknowledgements from other epochs or other logger incarnations
-//! do not count, because the frames they refer to may have been replaced or lost.
+//! A committed frame survives every failover, unless an operator accepts a loss. Acknowledgements from other
+//! epochs or other logger incarnations do not count, because their frames may have been replaced or lost.
 //!
 //! The rule needs only the log, which names the voters, and the acknowledgements. Gateways therefore evaluate
 //! it themselves, which saves the network hop of waiting for the leader's commit index.

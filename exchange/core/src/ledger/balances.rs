@@ -1,4 +1,5 @@
-//! Access to both configured and opened accounts by name or id, and deposits and withdrawals.
+//! Looks up configured and opened accounts by name or id, and executes deposits, withdrawals and fee
+//! adjustments.
 
 use super::FIRST_ACCOUNT;
 use crate::accounts::{Cash, Currency};

@@ -1,8 +1,8 @@
 //! Request fingerprints: 64-bit hashes that let the engine tell a retry from a different request with the
 //! same idempotency key, without storing the request.
 //!
-//! A standalone command and the equivalent batch operation have the same fingerprint, whichever session sends
-//! them.
+//! A standalone command and the equivalent unlinked batch operation have the same fingerprint, whichever
+//! session sends them.
 
 use super::actions::SENDER_LEN;
 use super::{Action, ActionKind, Legs, Operation};

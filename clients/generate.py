@@ -73,6 +73,8 @@ class Call:
         self.path, self.method, self.name, self.summary = path, method.upper(), operation["operationId"], operation["summary"]
         # A table is no JSON.
         parameters = [it for it in operation.get("parameters", []) if it["name"] != "format"]
+        # Results have `seq` as a number, which a program must be able to pass on as it is.
+        parameters = [it | {"schema": {"type": ["integer", "string"]}} if it["name"] in ("seq", "min_seq") else it for it in parameters]
         self.in_path, self.query, self.has_key = ([it for it in parameters if it["in"] == place] for place in ("path", "query", "header"))
         body = operation.get("requestBody")
         self.body = body and body["content"]["application/json"]["schema"]
@@ -147,20 +149,21 @@ def typescript_calls(document):
     def named(schema):
         return re.sub(rf'(?<!")\b({"|".join(document.names)})\b', r"api.\1", type_of(schema, TYPESCRIPT))
 
-    yield f"// The calls of the HTTP API. {NOTICE}\n\nimport {{ Transport }} from './transport.js';\nimport type * as api from './types.js';\n"
+    yield f"// The calls of the HTTP API. {NOTICE}\n\nimport {{ type CallOptions, Transport }} from './transport.js';\nimport type * as api from './types.js';\n"
     yield "/** One method for each endpoint. */\nexport class Calls extends Transport {"
     for call in document.calls:
         arguments = [f"{it['name']}: {named(it['schema'])}" for it in call.in_path + call.query if it.get("required")]
         arguments += [f"body{'' if call.needs_body else '?'}: {named(call.body)}"] if call.body else []
         optional = [f"{it['name']}?: {named(it['schema'])}" for it in call.query if not it.get("required")]
         optional += ["idempotencyKey?: string"] * len(call.has_key)
-        arguments += [f"options: {{ {'; '.join(optional)} }} = {{}}"] if optional else []
+        arguments += [f"parameters: {{ {'; '.join(optional)} }} = {{}}"] if optional else []
+        arguments += ["options?: CallOptions"]
         path = re.sub(r"\{(\w+)\}", r"${encodeURIComponent(\1)}", call.path)
-        query = [it["name"] if it.get("required") else f"{it['name']}: options.{it['name']}" for it in call.query]
+        query = [it["name"] if it.get("required") else f"{it['name']}: parameters.{it['name']}" for it in call.query]
         given = [f"name: '{call.name}', method: '{call.method}', path: `{path}`"] + [f"query: {{ {', '.join(query)} }}"] * bool(query)
-        given += ["body"] * bool(call.body) + ["takesKey: true, key: options.idempotencyKey"] * len(call.has_key)
+        given += ["body"] * bool(call.body) + ["takesKey: true, key: parameters.idempotencyKey"] * len(call.has_key)
         yield f"  /** {call.summary} */\n  {call.name}({', '.join(arguments)}): Promise<{named(call.result)}> {{"
-        yield f"    return this.call({{ {', '.join(given)} }});\n  }}"
+        yield f"    return this.call({{ {', '.join(given)} }}, options);\n  }}"
     yield "}"
 
 

@@ -148,7 +148,7 @@ class Calls(Transport):
         """Gives the server's time."""
         return cast("ServerTime", self._call("getTime", "GET", "/v1/time"))
 
-    def list_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> WalletAccounts:
+    def list_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccounts:
         """Lists the accounts of this key's owner."""
         return cast("WalletAccounts", self._call("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
 
@@ -156,11 +156,11 @@ class Calls(Transport):
         """Opens an account."""
         return cast("OpenedAccount", self._call("openWalletAccount", "POST", "/v1/wallet/accounts", body=body))
 
-    def get_wallet_account(self, account: str, *, at: Time | None = None, seq: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> WalletAccount:
+    def get_wallet_account(self, account: str, *, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccount:
         """Shows an account, at present or at a past moment."""
         return cast("WalletAccount", self._call("getWalletAccount", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}", {"at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
 
-    def list_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Postings:
+    def list_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
         """Lists the changes of an account's balances."""
         return cast("Postings", self._call("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}))
 
@@ -188,7 +188,7 @@ class Calls(Transport):
         """Executes operations all or not at all."""
         return cast("ExecutedGroup", self._call("executeGroup", "POST", "/v1/wallet/groups", body=body))
 
-    def list_holds(self, *, account: str | None = None, limit: int | None = None, before: str | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Holds:
+    def list_holds(self, *, account: str | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Holds:
         """Lists the open holds of this key's owner."""
         return cast("Holds", self._call("listHolds", "GET", "/v1/wallet/holds", {"account": account, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}))
 
@@ -204,7 +204,7 @@ class Calls(Transport):
         """Releases reserved money."""
         return cast("Executed", self._call("voidHold", "POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/void", body=body, takes_key=True, key=idempotency_key))
 
-    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Postings:
+    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
         """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
         return cast("Postings", self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent}))
 
@@ -212,7 +212,7 @@ class Calls(Transport):
         """Transfers money between several accounts at once."""
         return cast("Executed", self._call("transferLegs", "POST", "/v1/wallet/transfers", body=body, takes_key=True, key=idempotency_key))
 
-    def get_transfer(self, transaction_id: str, *, min_seq: str | None = None, consistent: bool | None = None) -> TransferView:
+    def get_transfer(self, transaction_id: str, *, min_seq: int | str | None = None, consistent: bool | None = None) -> TransferView:
         """Shows what became of a request."""
         return cast("TransferView", self._call("getTransfer", "GET", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}", {"min_seq": min_seq, "consistent": consistent}))
 

@@ -1,16 +1,12 @@
 // One channel of the WebSocket, continued at another web node when its connection fails.
 
-import { on } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
-import WebSocket from 'ws';
+import { Connection } from './connection.js';
 import { LockstepError, Rejected, StreamGap, Unavailable } from './errors.js';
-import { backoff, type Transport } from './transport.js';
+import { backoff, onAbort, sleep } from './platform.js';
+import type { Transport } from './transport.js';
 import type { Bar, Book, CallReason, Fill, Order, Phase, PostingView, Problem, Ticker, Trade } from './types.js';
 
-const PING_INTERVAL = 5_000;
 const POLL_INTERVAL = 200;
-/** With so many unread messages it stops reading, and the web node holds the rest back. */
-const MAX_UNREAD = 1_000;
 
 interface Contents {
   book: Book;
@@ -33,6 +29,8 @@ export interface ChannelOptions {
   scope?: 'participant';
   include?: 'all';
   after?: number;
+  /** Ends the subscription, as `close()` does. */
+  signal?: AbortSignal;
 }
 
 /** The records of a channel that a snapshot does not have all of. */
@@ -40,13 +38,22 @@ type Records = Record<'trades' | 'executions', (Trade | Fill)[]>;
 
 const highest = (records: { id: string }[], start: bigint) => records.reduce((most, { id }) => (BigInt(id) > most ? BigInt(id) : most), start);
 
-/** Messages for `for await`. It connects when it is first read, and misses no posting, execution or trade. */
+/** Keeps Node.js running while the program waits for a message, which the connection itself does not. */
+function keepRunning<T>(promise: Promise<T>): Promise<T> {
+  const timer = setInterval(() => {}, 60_000);
+  return promise.finally(() => clearInterval(timer));
+}
+
+/** Messages for `for await`. It connects at once, and misses no posting, execution or trade. */
 export class Subscription<C extends Channel> implements AsyncIterable<Message<C>> {
   /** The position of the last message, at which a later subscription can continue. */
   seq?: number;
   private lastId?: bigint;
   private failures = 0;
   private readonly closing = new AbortController();
+  private readonly first: Promise<IteratorResult<Message<C>, void>>;
+  /** The source of `first`, until a loop takes it over. A later loop connects again, and continues at `seq`. */
+  private unclaimed?: AsyncGenerator<Message<C>, void>;
 
   constructor(
     private readonly client: Transport,
@@ -54,6 +61,17 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
     private readonly options: ChannelOptions,
   ) {
     this.seq = options.after;
+    const messages = (this.unclaimed = this.follow());
+    // Connecting in a microtask lets the caller assign `seq` first.
+    this.first = Promise.resolve().then(() => messages.next());
+    // The reader gets this error. Without a handler until then, Node.js would end the process.
+    this.first.catch(() => {});
+  }
+
+  /** Resolves once the subscription has a position, so that it delivers everything that happens afterwards. */
+  async ready(): Promise<this> {
+    if (this.seq === undefined) await keepRunning(this.first);
+    return this;
   }
 
   /** Ends the iteration. Leaving the loop closes the connection too. */
@@ -62,9 +80,26 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Message<C>, void> {
+    const messages = this.unclaimed ?? this.follow();
+    const first = this.unclaimed ? this.first : messages.next();
+    this.unclaimed = undefined;
+    try {
+      for (let next = await keepRunning(first); !next.done && !this.closing.signal.aborted; next = await keepRunning(messages.next())) {
+        // A snapshot in several parts cannot be continued in its middle.
+        this.seq = next.value.more ? undefined : next.value.seq;
+        yield next.value;
+      }
+    } finally {
+      await messages.return();
+    }
+  }
+
+  /** The messages of one connection after the other. */
+  private async *follow(): AsyncGenerator<Message<C>, void> {
     const { addresses, patience } = this.client;
     let failingSince = performance.now();
     for (let node = this.client.node; !this.closing.signal.aborted; node += 1) {
+      const unlisten = onAbort(this.options.signal, () => this.close());
       try {
         yield* this.receive(addresses[node % addresses.length]);
       } catch (error) {
@@ -72,44 +107,34 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
         if (error instanceof LockstepError) throw error;
         if (this.failures++ === 0) failingSince = performance.now();
         if (performance.now() - failingSince >= patience) throw new Unavailable((error as Error).message);
-        await sleep(backoff(this.failures));
+        await sleep(backoff(this.failures), this.closing.signal);
+      } finally {
+        unlisten();
       }
     }
   }
 
   /** The messages of one connection. */
   private async *receive(address: string): AsyncGenerator<Message<C>, void> {
-    const socket = new WebSocket(`${address.replace(/^http/, 'ws')}/v1/stream`, { handshakeTimeout: this.client.timeout });
     const token = ['orders', 'postings'].includes(this.channel) ? this.client.token : undefined;
-    let isAlive = true;
     let position = this.seq;
-    socket.on('open', () => socket.send(JSON.stringify({ ...this.options, subscribe: this.channel, token, after: position })));
-    socket.on('pong', () => ([isAlive, this.failures] = [true, 0]));
-    socket.on('close', () => socket.emit('error', new Error(`${address} has closed the connection`)));
-    // The loop below gets the first error. Later ones would end the process.
-    socket.on('error', () => {});
-    const pings = setInterval(() => {
-      if (socket.readyState !== WebSocket.OPEN) return;
-      if (!isAlive) return socket.terminate();
-      isAlive = false;
-      socket.ping();
-    }, PING_INTERVAL);
+    const request = { ...this.options, signal: undefined, subscribe: this.channel, token, after: position };
+    const connection = new Connection<Message<C> & Records & { error?: Problem }>(this.client, address, request, () => (this.failures = 0));
+    const unlisten = onAbort(this.closing.signal, () => connection.close());
     try {
-      for await (const [data] of on(socket, 'message', { signal: this.closing.signal, highWaterMark: MAX_UNREAD })) {
-        const message = JSON.parse(String(data));
-        const problem: Problem | undefined = message.error;
+      for (;;) {
+        const message = await connection.read();
+        const { error: problem, after = 0 } = message;
         if (problem) throw problem.status === 429 || problem.status >= 500 ? new Error(problem.detail) : new Rejected(problem);
-        if (position !== undefined && message.after > position) throw new Error(`${address} has left out the changes after ${position}`);
+        if (position !== undefined && after > position) throw new Error(`${address} has left out the changes after ${position}`);
         if (this.channel === 'trades') await this.complete(message, 'trades');
         if (this.channel === 'orders') await this.complete(message, 'executions');
         [position, this.failures] = [message.seq, 0];
-        // A snapshot in several parts cannot be continued in its middle.
-        this.seq = message.more ? undefined : position;
         yield message;
       }
     } finally {
-      clearInterval(pings);
-      socket.terminate();
+      unlisten();
+      connection.close();
     }
   }
 
@@ -129,10 +154,11 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
   private async fetch(name: keyof Records, after: bigint, last: bigint) {
     const path = `/v1/${name === 'trades' ? 'marketdata/trades' : this.options.scope ? 'participant/execution' : 'execution'}`;
     const deadline = performance.now() + this.client.patience;
+    const { signal } = this.closing;
     const records = [];
     for (let cursor = String(after); after < last; ) {
       const query = { symbol: this.options.symbol, after: cursor, limit: 1_000 };
-      const { [name]: page, next }: Records & { next?: string } = await this.client.call({ name, method: 'GET', path, query });
+      const { [name]: page, next }: Records & { next?: string } = await this.client.call({ name, method: 'GET', path, query }, { signal });
       records.push(...page.filter(({ id }) => BigInt(id) <= last));
       // Both sides of a trade have its id, and a page may end between them.
       if (next && page.length > 0 && highest(page, after) <= last) {
@@ -144,7 +170,7 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
       if (after >= last) break;
       if (performance.now() >= deadline) throw new StreamGap(`no web node has the ${name} after ${after}`);
       // This web node is behind the one that has sent the snapshot.
-      await sleep(POLL_INTERVAL);
+      await sleep(POLL_INTERVAL, signal);
     }
     return records;
   }

@@ -13,7 +13,7 @@ const calls: Record<string, (client: Client) => Promise<unknown>> = {
   order: (client) => client.placeOrder(order),
   transfer: (client) => client.transferBalance({ transaction_id: 't', from_account: 'a', to_account: 'b', currency: 'USD', amount: '1' }),
   key: (client) => client.createKey({ scopes: [] }),
-  read: (client) => client.getTime(),
+  read: (client) => client.getAccount(),
   batch: async (client) => (await client.batchOrders({ requests: [{ place: order }, { place: order }] })).results.map((each) => each.status),
 };
 
@@ -26,10 +26,12 @@ function result(answer: string) {
 let answers: (string | string[])[] = [];
 const ids = new Set();
 const server = createServer(async (request, response) => {
+  response.setHeader('Connection', 'close');
+  // The client asks for the trading day before its first order.
+  if (request.url === '/v1/time') return void response.end('{}');
   const body: Partial<Batch> = JSON.parse((await text(request)) || '{}');
   for (const id of body.requests?.map((each) => each.place?.clientOrderId) ?? [request.headers['idempotency-key']]) ids.add(id);
   const answer = answers.length > 1 ? answers.shift()! : answers[0];
-  response.setHeader('Connection', 'close');
   if (Array.isArray(answer)) response.end(JSON.stringify({ results: answer.map(result) }));
   else if (answer === 'drop') response.destroy();
   else if (answer === 'proxy') response.writeHead(503).end('<html>');

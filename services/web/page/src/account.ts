@@ -1,6 +1,6 @@
 // The orders, fills and holdings of the token's participant, whichever key has entered them, as the exchange reports them.
 
-import { request, RequestError, signIn, type Fill, type Holdings, type Order } from './api';
+import { hasStatus, request, signIn, type Fill, type Holdings, type Order } from './api';
 import type { Message, Stream } from './stream';
 
 interface OrderUpdate extends Message {
@@ -121,7 +121,7 @@ export class Account {
         [this.accounts, this.feeTier] = [accounts, feeTier];
         this.onChange();
       } catch (error) {
-        if (error instanceof RequestError && error.status === 401) this.enter(undefined);
+        if (hasStatus(error, 401)) this.enter(undefined);
       }
     }
     this.isLoading = false;

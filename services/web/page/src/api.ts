@@ -1,4 +1,12 @@
-// Requests over HTTP, and their responses.
+// Requests over HTTP, and their responses. The TypeScript client sends and repeats them.
+
+// The page has its own WebSocket, so it imports the client without subscriptions and needs none of the client's packages.
+import { Calls } from '../../../../clients/typescript/src/calls';
+import { OutcomeUnknown, Rejected, Unavailable } from '../../../../clients/typescript/src/errors';
+
+export { newId } from '../../../../clients/typescript/src/platform';
+export type { NewOrder, NewWithdrawal } from '../../../../clients/typescript/src/types';
+export { OutcomeUnknown, Rejected, Unavailable };
 
 export type Side = 'buy' | 'sell';
 
@@ -79,59 +87,43 @@ export interface Holdings {
   positions: { symbol: string; quantity: string; withheld: string }[];
 }
 
-/** A request that was not executed, with the reason as text. */
-export class RequestError extends Error {
-  constructor(
-    message: string,
-    readonly status: number,
-    readonly field?: string,
-  ) {
-    super(message);
-  }
-}
+/** Milliseconds for which the client repeats a request while the user waits. */
+const PATIENCE = 15_000;
+/** Milliseconds for a request that is not repeated, such as an operator's instruction. */
+const SINGLE_TIMEOUT = 120_000;
 
-let token: string | undefined;
+const connect = (token?: string) => new Calls(location.origin, token, { patience: PATIENCE });
+let current: Calls | undefined;
 
-export const signIn = (value: string | undefined) => {
-  token = value;
+/** The client of the user who is signed in. */
+export const client = () => (current ??= connect());
+
+export const signIn = (token: string | undefined) => {
+  current = connect(token);
 };
 
-export async function request<T>(method: string, path: string, body?: object, key?: string): Promise<T> {
-  const headers: Record<string, string> = {};
-  if (token) headers.authorization = `Bearer ${token}`;
-  if (body) headers['content-type'] = 'application/json';
-  if (key) headers['idempotency-key'] = key;
-  const response = await fetch(path, { method, headers, body: body && JSON.stringify(body) });
-  const result = (await response.json().catch(() => ({}))) as T & { detail?: string; field?: string };
-  if (!response.ok) throw new RequestError(result.detail ?? response.statusText, response.status, result.field);
-  return result;
-}
+/** Makes a single attempt, which suits views that refresh themselves and requests that have no idempotency key. */
+export const request = <T>(method: string, path: string, body?: object) =>
+  client().call<T>({ name: path, method, path, body }, { patience: 0, timeout: SINGLE_TIMEOUT });
 
-/** Without TLS browsers make no UUIDs. Ids of the wallet have up to 20 characters. */
-export const newId = (): string => crypto.randomUUID?.() ?? `${Date.now().toString(36)}-${Math.random().toString(36).slice(2, 12)}`;
+export const hasStatus = (error: unknown, ...statuses: number[]) => error instanceof Rejected && statuses.includes(error.problem.status);
 
-const RETRY_FOR = 15_000;
-
-/** Repeats a request until its outcome is known. The idempotency key makes sure that it is executed once. */
-export async function requestUntilAnswered<T>(method: string, path: string, body?: object): Promise<T> {
-  const key = newId();
-  const until = Date.now() + RETRY_FOR;
-  for (;;) {
-    try {
-      return await request<T>(method, path, body, key);
-    } catch (error) {
-      const isTemporary = !(error instanceof RequestError) || [429, 503, 504].includes(error.status);
-      if (!isTemporary || Date.now() > until) throw error;
-      await new Promise((resolve) => setTimeout(resolve, 300));
-    }
-  }
-}
+/** The field that a rejection names. */
+export const rejectedField = (error: unknown) => (error instanceof Rejected ? (error.problem.field ?? undefined) : undefined);
 
 /** The texts of the API begin in lower case and have no full stop. */
 export const sentence = (text: string) => `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 
+/** The client's own descriptions of network failures begin with the address, and are written for programmers. */
+export const causeText = (detail: string) => (detail.startsWith(location.origin) ? 'This server cannot be reached.' : sentence(detail));
+
 /** What is shown to people when a request has failed. */
-export const errorText = (error: unknown) => (error instanceof RequestError ? sentence(error.message) : 'This server cannot be reached.');
+export function errorText(error: unknown): string {
+  if (error instanceof Rejected) return sentence(error.problem.detail);
+  if (error instanceof Unavailable) return causeText(error.detail);
+  if (error instanceof OutcomeUnknown) return `The outcome is unknown: check whether this was executed before you send it again. ${causeText(error.detail)}`;
+  return error instanceof Error ? error.message : String(error);
+}
 
 /** Shows in `answer` that a request is sent, and then its result or why it was refused. Returns the error if there was one. */
 export async function showOutcome(answer: HTMLElement, send: () => Promise<string>): Promise<unknown> {

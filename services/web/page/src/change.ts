@@ -1,6 +1,6 @@
 // The dialog in which an open order is changed.
 
-import { requestUntilAnswered, RequestError, showOutcome, type Order } from './api';
+import { client, hasStatus, rejectedField, showOutcome, type Order } from './api';
 import { find } from './dom';
 import { typedDecimal } from './format';
 
@@ -50,14 +50,15 @@ export class ChangeDialog {
     const button = find<HTMLButtonElement>('#change-submit');
     button.disabled = true;
     const error = await showOutcome(find('#change-answer'), async () => {
-      await requestUntilAnswered<Order>('PUT', `/v1/order/${order.id}`, body).catch((error: unknown) => {
-        if (!(error instanceof RequestError) || error.status !== 404) throw error;
-        throw new RequestError('this order was entered with another key: cancel it, and enter a new one', 404);
+      // A change states the new values, so a second press has the same effect even under a new key.
+      await client().changeOrder(order.id, body).catch((error: unknown) => {
+        throw hasStatus(error, 404) ? new Error('This order was entered with another key: cancel it, and enter a new one.') : error;
       });
       return 'Changed.';
     });
     button.disabled = false;
     if (!error) return this.dialog.close();
-    if (error instanceof RequestError && error.field) this.form.querySelector(`[name=${CSS.escape(error.field)}]`)?.setAttribute('aria-invalid', 'true');
+    const rejected = rejectedField(error);
+    if (rejected) this.form.querySelector(`[name=${CSS.escape(rejected)}]`)?.setAttribute('aria-invalid', 'true');
   }
 }

@@ -1,6 +1,6 @@
 // A dialog that is made from a table of fields, and shows a rejection at the field that it names.
 
-import { errorText, RequestError } from './api';
+import { errorText, rejectedField } from './api';
 import { make, type Child } from './dom';
 import { typedDecimal, words } from './format';
 import { button, note } from './parts';
@@ -102,7 +102,7 @@ export function ask({ title, about, fields = [], submit = title, isDangerous, se
   let isSending = false;
 
   function reject(error: unknown) {
-    const named = error instanceof RequestError ? error.field : undefined;
+    const named = rejectedField(error);
     const own = fields.findIndex(({ name }) => name === named);
     const group = groups[own >= 0 ? own : fields.findIndex(({ columns }) => columns?.some(({ name }) => name === named))];
     answer.textContent = errorText(error);

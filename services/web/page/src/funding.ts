@@ -1,10 +1,11 @@
 // Deposits and withdrawals through the exchange's payment service.
 
-import { newId, request, RequestError, requestUntilAnswered, type Balance } from './api';
+import { client, hasStatus, newId, request, type Balance, type NewWithdrawal } from './api';
 import { make } from './dom';
 import { ask, type Field, type Values } from './form';
 import { dateTime, decimal } from './format';
 import { badge, button, panel, table } from './parts';
+import { sendOnce } from './unresolved';
 
 type Kind = 'deposits' | 'withdrawals';
 
@@ -35,25 +36,32 @@ const remember = (account: string, all: Started[]) => localStorage.setItem(stora
 
 /** The token is in sessionStorage, and is still there when the provider sends the user back. */
 const returnUrl = () => `${location.origin}/#account`;
-const isWebUrl = (url: string | undefined): url is string => /^https?:\/\//.test(url ?? '');
-const leaveFor = (url: string | undefined) => void (isWebUrl(url) && location.assign(url));
-const ifMissing = (error: unknown) => (error instanceof RequestError && error.status === 404 ? undefined : Promise.reject(error));
+const isWebUrl = (url: string | null | undefined): url is string => /^https?:\/\//.test(url ?? '');
+const leaveFor = (url: string | null | undefined) => void (isWebUrl(url) && location.assign(url));
+const ifMissing = (error: unknown) => (hasStatus(error, 404) ? undefined : Promise.reject(error));
+
+/** Starts a payment, and returns its status. */
+async function pay(kind: Kind, account: string, body: NewWithdrawal): Promise<string> {
+  // It is remembered first, since the answer may be lost.
+  const before = started(account);
+  remember(account, [{ kind, id: body.id, time: Date.now() }, ...before.filter(({ id }) => id !== body.id)]);
+  try {
+    const payment = await (kind === 'deposits' ? client().createDeposit({ ...body, returnUrl: returnUrl() }) : client().createWithdrawal(body));
+    leaveFor(payment.url);
+    return payment.status;
+  } catch (error) {
+    if (hasStatus(error, 400, 403, 422)) remember(account, before);
+    throw error;
+  }
+}
 
 function start(kind: Kind, account: string, currencies: string[], redraw: () => void) {
   const isDeposit = kind === 'deposits';
-  // With one id for the dialog, a second click after a timeout moves no money twice.
+  // With one id for the dialog, a second click after a timeout moves no money twice, even with another amount.
   const id = newId();
   const fields: Field[] = [{ name: 'amount', label: 'Amount', kind: 'decimal' }, { name: 'currency', label: 'Currency', options: currencies.map((code) => [code, code] as const) }];
   const send = async (values: Values) => {
-    // It is remembered first, since the answer may be lost.
-    const others = started(account).filter((one) => one.id !== id);
-    remember(account, [{ kind, id, time: Date.now() }, ...others]);
-    try {
-      leaveFor((await requestUntilAnswered<Payment>('POST', `/v1/funding/${kind}`, { id, ...values, ...(isDeposit && { returnUrl: returnUrl() }) })).url);
-    } catch (error) {
-      if (error instanceof RequestError && [400, 403, 422].includes(error.status)) remember(account, others);
-      throw error;
-    }
+    await sendOnce(kind, { account, ...values }, ({ idempotencyKey }) => pay(kind, account, { ...values, id: idempotencyKey } as NewWithdrawal), id);
     redraw();
   };
   const about = isDeposit ? 'You pay on the page of the payment provider.' : 'The money is paid to your bank account.';

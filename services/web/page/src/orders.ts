@@ -1,7 +1,7 @@
 // The user's orders and fills. Open orders can be changed and cancelled.
 
 import type { Account } from './account';
-import { requestUntilAnswered, RequestError, showOutcome, type Fill, type Instrument, type Order } from './api';
+import { client, hasStatus, showOutcome, type Fill, type Instrument, type Order } from './api';
 import { ChangeDialog } from './change';
 import { choices, find, make, oncePerFrame, Rows } from './dom';
 import { clock, money, orderType, price, quantity, TIMES_IN_FORCE, words } from './format';
@@ -29,8 +29,6 @@ function conditions({ orderType: type, timeInForce, postOnly }: Order): string {
   const inForce = isUsual ? undefined : TIMES_IN_FORCE[timeInForce]?.toLowerCase();
   return [orderType(type), inForce, postOnly ? 'post only' : undefined].filter(Boolean).join(', ');
 }
-
-const hasStatus = (error: unknown, status: number) => error instanceof RequestError && error.status === status;
 
 export class Orders {
   private tab: Tab = 'open';
@@ -137,10 +135,10 @@ export class Orders {
 
   private async cancel(order: Order) {
     await showOutcome(find('#mine-answer'), async () => {
-      const { status } = await requestUntilAnswered<Order>('DELETE', `/v1/order/${order.id}`).catch(async (error: unknown) => {
+      const { status } = await client().cancelOrder(order.id).catch(async (error: unknown) => {
         if (!hasStatus(error, 404)) throw error;
         // Another key or session has entered it.
-        await requestUntilAnswered('DELETE', `/v1/participant/order/${order.id}`);
+        await client().cancelParticipantOrder(order.id);
         return { status: 'cancelled' };
       });
       return status === 'cancelled' ? `Cancelled: ${summary(order)}.` : `${summary(order)}: ${words(status)}.`;
@@ -150,12 +148,12 @@ export class Orders {
   private async cancelAll() {
     await showOutcome(find('#mine-answer'), async () => {
       try {
-        await requestUntilAnswered('DELETE', '/v1/participant/order');
+        await client().cancelParticipantOrders();
         return 'All open orders are cancelled.';
       } catch (error) {
         // Before rules 6, a key can cancel only its own orders.
         if (!hasStatus(error, 422)) throw error;
-        await requestUntilAnswered('DELETE', '/v1/order');
+        await client().cancelAllOrders();
         return 'The open orders of this key are cancelled.';
       }
     });

@@ -2,12 +2,13 @@
 
 import Big from 'big.js';
 import type { Account } from './account';
-import { requestUntilAnswered, RequestError, showOutcome, type Instrument, type Order, type OrderType, type Side } from './api';
+import { client, rejectedField, showOutcome, type Instrument, type NewOrder, type Order, type OrderType, type Side } from './api';
 import type { Sides } from './book';
 import { find, make, oncePerFrame } from './dom';
 import { affordable, available, estimate, FAR, inTier, type Draft } from './estimate';
 import { digits, money, parsed, price, quantity, TIMES_IN_FORCE, typedDecimal } from './format';
 import { phaseRejection } from './phases';
+import { sendOnce } from './unresolved';
 
 /** The buttons for a share of what can be spent or sold. */
 const SHARES = [0.25, 0.5, 1];
@@ -239,12 +240,12 @@ export class Ticket {
     const { instrument } = this;
     if (!instrument || this.obstacle() || this.isSending) return;
     const { side, type, price, stopPrice, quantity, timeInForce, postOnly } = this.input();
-    const body = {
+    const body: NewOrder = {
       symbol: instrument.symbol,
       side,
       orderType: type,
       quantity,
-      timeInForce,
+      timeInForce: timeInForce as NewOrder['timeInForce'],
       ...(price && { price }),
       ...(stopPrice && { stopPrice }),
       ...(postOnly && { postOnly }),
@@ -252,11 +253,15 @@ export class Ticket {
     for (const field of this.form.querySelectorAll('[aria-invalid]')) field.removeAttribute('aria-invalid');
     this.isSending = true;
     this.draw();
-    const error = await showOutcome(find('#answer'), async () => outcome(await requestUntilAnswered<Order>('POST', '/v1/order', body), instrument));
+    const error = await showOutcome(find('#answer'), () =>
+      sendOnce('order', body, async ({ idempotencyKey, firstAttemptDay }) => {
+        const order = await client().placeOrder(body, { idempotencyKey }, { firstAttemptDay });
+        return outcome(order as Order, instrument);
+      }),
+    );
     this.isSending = false;
     this.draw();
-    if (!(error instanceof RequestError) || !error.field) return;
-    const field = this.form.elements.namedItem(error.field);
+    const field = this.form.elements.namedItem(rejectedField(error) ?? '');
     if (field instanceof HTMLElement) field.setAttribute('aria-invalid', 'true');
   }
 }

@@ -1,10 +1,11 @@
 // The user's accounts of money, and transfers: a dialog beside the market, or the page itself if the cluster has no instruments.
 
 import type { Account } from './account';
-import { request, requestUntilAnswered, RequestError, showOutcome, type Balance } from './api';
+import { client, rejectedField, request, showOutcome, type Balance } from './api';
 import { find, make } from './dom';
 import { clock, exactMoney, typedDecimal } from './format';
 import type { Message, Stream } from './stream';
+import { sendOnce } from './unresolved';
 
 interface WalletAccount {
   account: string;
@@ -174,12 +175,15 @@ export class Wallet {
   }
 
   private async send() {
-    const body = Object.fromEntries([...new FormData(this.transfer)].map(([name, value]) => [name, String(value).trim()]));
-    body.amount = typedDecimal(body.amount ?? '');
-    const sent = await this.submit(this.transfer, '#transfer-answer', async () => {
-      await requestUntilAnswered('POST', '/v1/wallet/balance_transfer', body);
-      return `${exactMoney(body.amount ?? '', body.currency ?? '')} sent to ${body.to_account}.`;
-    });
+    const data = new FormData(this.transfer);
+    const text = (name: string) => String(data.get(name) ?? '').trim();
+    const body = { from_account: text('from_account'), to_account: text('to_account'), currency: text('currency'), amount: typedDecimal(text('amount')) };
+    const sent = await this.submit(this.transfer, '#transfer-answer', () =>
+      sendOnce('transfer', body, async ({ idempotencyKey }) => {
+        await client().transferBalance({ ...body, transaction_id: idempotencyKey });
+        return `${exactMoney(body.amount, body.currency)} sent to ${body.to_account}.`;
+      }),
+    );
     if (sent) (this.transfer.elements.namedItem('amount') as HTMLInputElement).value = '';
   }
 
@@ -187,7 +191,7 @@ export class Wallet {
     const field = this.opening.elements.namedItem('account') as HTMLInputElement;
     const account = field.value.trim();
     const opened = await this.submit(this.opening, '#account-answer', async () => {
-      await requestUntilAnswered('POST', '/v1/wallet/accounts', { account });
+      await client().openWalletAccount({ account });
       return `${account} is open.`;
     });
     if (opened) field.value = '';
@@ -202,7 +206,8 @@ export class Wallet {
     button.disabled = true;
     const error = await showOutcome(find(answer), send);
     button.disabled = false;
-    if (error instanceof RequestError && error.field) form.querySelector(`[name=${CSS.escape(error.field)}]`)?.setAttribute('aria-invalid', 'true');
+    const rejected = rejectedField(error);
+    if (rejected) form.querySelector(`[name=${CSS.escape(rejected)}]`)?.setAttribute('aria-invalid', 'true');
     return !error;
   }
 }

@@ -132,6 +132,19 @@ export const test = base.extend<{ exchange: Exchange }>({
   },
 });
 
+/** BTC-USD, and customers with 1 BTC and 100,000 USD each. Returns their tokens. */
+export async function openMarket({ admin }: Exchange, accounts: string[], scopes = ['read', 'trade', 'keys']): Promise<string[]> {
+  await admin('trust', {});
+  for (const code of ['USD', 'BTC']) await admin('assets', { code, decimals: 8 });
+  await admin('instruments', { symbol: 'BTC-USD', base: 'BTC', quote: 'USD', tick: '0.01', lot: '0.0001', feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }] });
+  const tokens = [];
+  for (const [at, account] of accounts.entries()) {
+    tokens.push((await admin('participants', { account, verification: 'verified', scopes })).secret);
+    for (const [asset, amount] of [['BTC', '1'], ['USD', '100000']]) await admin('movements', { type: 'deposit', account, asset, amount, id: `${asset}-${at}` });
+  }
+  return tokens;
+}
+
 /** Signs in on an operator's page. */
 export async function signIn(page: Page, address: string, key: string) {
   await page.goto(address);

@@ -1,25 +1,13 @@
 // What operators do on their page, and what traders see of it.
 
-import { call, checkLook, complete, expect, go, instruct, row, signIn, submit, test, type Exchange } from './exchange';
+import { call, checkLook, complete, expect, go, instruct, openMarket, row, signIn, submit, test } from './exchange';
 
 const MARKUP = `<img src=x onerror="alert(1)"> & Müller`;
-
-/** BTC-USD, and two customers with 1 BTC and 100,000 USD each. Returns their tokens. */
-async function openMarket({ admin }: Exchange): Promise<string[]> {
-  await admin('trust', {});
-  for (const code of ['USD', 'BTC']) await admin('assets', { code, decimals: 8 });
-  await admin('instruments', { symbol: 'BTC-USD', base: 'BTC', quote: 'USD', tick: '0.01', lot: '0.0001', feeTiers: [{ makerFee: '0.001', takerFee: '0.002' }] });
-  const tokens = [];
-  for (const [at, account] of [MARKUP, 'maker'].entries()) {
-    tokens.push((await admin('participants', { account, verification: 'verified', scopes: ['read', 'trade', 'keys'] })).secret);
-    for (const [asset, amount] of [['BTC', '1'], ['USD', '100000']]) await admin('movements', { type: 'deposit', account, asset, amount, id: `${asset}-${at}` });
-  }
-  return tokens;
-}
+const CUSTOMERS = [MARKUP, 'maker'];
 
 test('a market is halted, resumed, changed, listed and delisted while a trader has the page open', async ({ page, context, exchange }) => {
   const [{ api, admin }] = exchange.nodes;
-  const [token] = await openMarket(exchange);
+  const [token] = await openMarket(exchange, CUSTOMERS);
   const trader = await context.newPage();
   await trader.goto(`${api}/#token=${token}`);
   await expect(trader.locator('#holdings')).toContainText('1 BTC');
@@ -29,6 +17,8 @@ test('a market is halted, resumed, changed, listed and delisted while a trader h
   await expect(page.locator('#login .answer')).toHaveClass(/bad/);
   await checkLook(page, 'sign-in');
   await signIn(page, admin, exchange.keys[0]);
+  const stored = await page.evaluate(async () => [sessionStorage.length, localStorage.length, document.cookie, await indexedDB.databases()]);
+  expect(stored, 'the private key stays out of the profile').toEqual([0, 0, '', []]);
 
   await go(page, 'Market');
   await instruct(page, 'Halt BTC-USD', { reason: 'news pending' });
@@ -62,7 +52,7 @@ test('a market is halted, resumed, changed, listed and delisted while a trader h
 
 test('a trade is corrected and busted, and a second operator approves a higher limit', async ({ page, exchange }) => {
   const [{ api, admin }] = exchange.nodes;
-  const [buyer, seller] = await openMarket(exchange);
+  const [buyer, seller] = await openMarket(exchange, CUSTOMERS);
   for (const [token, side] of [[seller!, 'sell'], [buyer!, 'buy']] as const) {
     await call(`${api}/v1/order`, token, { symbol: 'BTC-USD', side, price: '50000', quantity: '0.5', orderType: 'limit' });
   }
@@ -105,7 +95,7 @@ test('a trade is corrected and busted, and a second operator approves a higher l
 
 test('participants, their limits, sessions and keys are managed, and a name with markup stays text', async ({ page, context, exchange }) => {
   const [{ api, admin }] = exchange.nodes;
-  const [token] = await openMarket(exchange);
+  const [token] = await openMarket(exchange, CUSTOMERS);
   const statusWith = async (token: string) => (await fetch(`${api}/v1/account`, { headers: { authorization: `Bearer ${token}` } })).status;
   await signIn(page, admin, exchange.keys[0]);
   await go(page, 'Participants');

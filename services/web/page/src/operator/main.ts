@@ -1,6 +1,6 @@
 // The operator's page: signing in, and the view that the address selects.
 
-import { errorText, RequestError, showOutcome, signIn } from '../api';
+import { errorText, hasStatus, showOutcome } from '../api';
 import { find, make } from '../dom';
 import { keepDrawn, patch } from '../parts';
 import { admin } from './admin';
@@ -9,10 +9,9 @@ import { approvals, audit } from './audit';
 import { loadInstruments, market } from './market';
 import { alerts, overview, type Overview } from './overview';
 import { participant, participants } from './participants';
-import { signInWith } from './signing';
+import { signInWith, signOut } from './signing';
 import { trades } from './trades';
 
-const KEY = 'lockstep-operator';
 /** The views that have a search field: its parameter and its label. */
 const SEARCHES: Record<string, [string, string]> = {
   participants: ['search', 'Search by name, number or account'],
@@ -20,6 +19,7 @@ const SEARCHES: Record<string, [string, string]> = {
 };
 
 const [login, search] = [find<HTMLFormElement>('#login'), find<HTMLInputElement>('#search input')];
+let isSignedIn = false;
 
 /** The address is `#VIEW`, `#VIEW?QUERY` or `#VIEW/ID`. */
 function route() {
@@ -42,7 +42,7 @@ async function content(state: Overview): Promise<Node[]> {
 }
 
 const draw = keepDrawn(find('#view'), async () => {
-  if (!sessionStorage.getItem(KEY)) return [];
+  if (!isSignedIn) return [];
   try {
     const state = await admin<Overview>('GET', 'overview');
     find('#operator').textContent = state.operator;
@@ -50,17 +50,16 @@ const draw = keepDrawn(find('#view'), async () => {
     patch(find('#alerts'), alerts(state));
     return await content(state);
   } catch (error) {
-    if (error instanceof RequestError && error.status === 401) enter(undefined);
+    if (hasStatus(error, 401)) setSignedIn(false);
     return [make('p', { class: 'panel answer bad', role: 'alert' }, errorText(error))];
   }
 });
 
-function enter(key: string | undefined) {
-  if (key) sessionStorage.setItem(KEY, key);
-  else sessionStorage.removeItem(KEY);
-  if (!key) signIn(undefined);
-  login.hidden = Boolean(key);
-  for (const part of document.querySelectorAll<HTMLElement>('.signed-in')) part.hidden = !key;
+function setSignedIn(value: boolean) {
+  isSignedIn = value;
+  if (!isSignedIn) signOut();
+  login.hidden = isSignedIn;
+  for (const part of document.querySelectorAll<HTMLElement>('.signed-in')) part.hidden = !isSignedIn;
   find('#outcome').textContent = '';
   navigate();
 }
@@ -81,11 +80,11 @@ function navigate() {
 login.addEventListener('submit', (event) => {
   event.preventDefault();
   const key = String(new FormData(login).get('key')).trim();
+  login.reset();
   void showOutcome(find('#login .answer'), async () => {
     await signInWith(key);
     await admin('GET', 'overview');
-    login.reset();
-    enter(key);
+    setSignedIn(true);
     return '';
   });
 });
@@ -94,10 +93,10 @@ search.addEventListener('input', () => {
   history.replaceState(null, '', `#${route().name}?${new URLSearchParams(text ? { [search.name]: text } : {})}`);
   void draw();
 });
-find('#sign-out').addEventListener('click', () => enter(undefined));
+find('#sign-out').addEventListener('click', () => setSignedIn(false));
 find('.tabs').addEventListener('click', () => (find('#outcome').textContent = ''));
 addEventListener('hashchange', navigate);
 addEventListener('instructed', draw);
-const kept = sessionStorage.getItem(KEY);
-if (kept) void signInWith(kept).then(() => enter(kept), () => enter(undefined));
-else enter(undefined);
+// Earlier versions stored the private key here, and a restored tab may still have it.
+sessionStorage.removeItem('lockstep-operator');
+setSignedIn(false);

@@ -1,4 +1,5 @@
-// The operator's key stays in the browser: it signs a challenge to sign in, and then each instruction.
+// The operator's key signs a challenge to sign in, and then each instruction. It is kept in memory only, because browsers write even
+// sessionStorage to their profile on disk.
 
 import { request, signIn } from '../api';
 
@@ -20,9 +21,14 @@ async function sign(bytes: string): Promise<string> {
   return btoa(String.fromCharCode(...new Uint8Array(signature)));
 }
 
+export function signOut() {
+  key = undefined;
+  signIn(undefined);
+}
+
 /** Signs in with the last line of a key file, or with a name where the cluster lists no operators. */
 export async function signInWith(typed: string) {
-  signIn(undefined);
+  signOut();
   const { challenge } = await request<{ challenge: string | null }>('GET', '/admin/v1/signIn');
   const secret = KEY_FILE.exec(typed)?.[1];
   if (!challenge && !secret) return signIn(typed);

@@ -5,15 +5,20 @@
     exchange.create_order("AMZN/USD", "limit", "buy", 10, 200)
 
 An order without `timeInForce` lasts for the trading day. Histories take `since`, `limit`, and the params `until` and `paginate`.
+New programs should use `lockstep_client.ccxt` (docs/reference/clients.md), which adds fees of orders, `quoteVolume` and asyncio.
 """
 
+import os
+from decimal import Decimal
 from itertools import islice
+from urllib.parse import quote
 
 from ccxt.base.decimal_to_precision import TICK_SIZE
 from ccxt.base.errors import (
     AuthenticationError,
     BadRequest,
     BadSymbol,
+    BaseError,
     ExchangeError,
     ExchangeNotAvailable,
     InsufficientFunds,
@@ -35,12 +40,19 @@ TIMES_IN_FORCE = {
 SELF_TRADE = {"NONE": "allow", "EXPIRE_TAKER": "cancelNewest", "EXPIRE_MAKER": "cancelOldest", "EXPIRE_BOTH": "cancelBoth"}
 
 
+def is_unknown(problem):
+    """Whether the request may have been executed despite this problem. A web node sends 503 only before it executes anything."""
+    return (problem["status"] >= 500 and problem["status"] != 503) or problem["code"] in ("requestInProgress", "tradingDayEnded")
+
+
 def stands(trade):
     """Programs add up trades, and ccxt has no way to mark one that the exchange has undone."""
     return trade["state"] != "busted"
 
 
 class lockstep(Exchange):
+    session_pid = os.getpid()
+
     def describe(self):
         calls = [
             "cancelAllOrders", "cancelAllOrdersAfter", "cancelOrder", "createMarketBuyOrderWithCost", "createMarketOrderWithCost",
@@ -66,20 +78,24 @@ class lockstep(Exchange):
                 "unknownOrder": OrderNotFound, "orderFinished": OrderNotFound,
                 "tooManyRequests": RateLimitExceeded, "exchangeBusy": RateLimitExceeded,
                 "notCurrent": ExchangeNotAvailable, "exchangeUnreachable": ExchangeNotAvailable,
-                "outcomeUnknown": RequestTimeout,
+                "outcomeUnknown": RequestTimeout, "tradingDayEnded": RequestTimeout,
             }},
         })
 
     # -- requests ----------------------------------------------------------------------------------------------
 
     def call(self, method, path, params=None):
+        if self.synchronous and self.session and self.session_pid != os.getpid():
+            # Forked workers that shared their parent's sockets would read each other's responses. The session reconnects.
+            self.session.close()
+            self.session_pid = os.getpid()
         public = path == "time" or path.startswith("marketdata/")
         return self.request(path, "public" if public else "private", method, params or {})
 
     def sign(self, path, api="public", method="GET", params={}, headers=None, body=None):
         url = f"{self.urls['api']}/{self.version}/{self.implode_params(path, params)}"
-        params = self.omit(params, self.extract_params(path))
-        headers = {}
+        headers = {"First-Attempt-Day": params["firstAttemptDay"]} if params.get("firstAttemptDay") else {}
+        params = self.omit(params, [*self.extract_params(path), "firstAttemptDay"])
         if api not in ("public", ["public"]):
             self.check_required_credentials()
             headers["Authorization"] = f"Bearer {self.apiKey}"
@@ -91,6 +107,11 @@ class lockstep(Exchange):
         return {"url": url, "method": method, "body": body, "headers": headers}
 
     def handle_errors(self, code, reason, url, method, headers, body, response, request_headers, request_body):
+        is_problem = isinstance(response, dict) and {"status", "code", "detail"} <= response.keys()
+        is_result = isinstance(response, dict) and code < 300
+        # A proxy may have passed the request on, whatever its own status says.
+        if method != "GET" and not is_result and (not is_problem or is_unknown(response)):
+            raise RequestTimeout(f"{self.id} {method} {url} may have been executed: {code} {body}")
         if code < 400 or not isinstance(response, dict):
             return None
         text = f"{self.id} {response.get('detail')} ({response.get('code')})"
@@ -259,23 +280,43 @@ class lockstep(Exchange):
         self.load_markets()
         places = [{"place": self.order_request(order.get("symbol"), order.get("type"), order.get("side"), order.get("amount"),
                                                order.get("price"), order.get("params", {}))} for order in orders]
-        results = [result for at in range(0, len(places), BATCH)
-                   for result in self.call("POST", "order/batch", {"requests": places[at:at + BATCH], **params})["results"]]
-        return [self.parse_order(result["order"]) if "order" in result
-                else self.safe_order({"status": "rejected", "info": result["error"]}) for result in results]
+        results: list[dict] = []
+        for at in range(0, len(places), BATCH):
+            batch = places[at:at + BATCH]
+            try:
+                results += (self.call("POST", "order/batch", {"requests": batch, **params}))["results"]
+            except BaseError as error:
+                if not results:
+                    raise
+                # Raising would hide the orders that earlier batches have placed.
+                is_rejected = isinstance(error, (AuthenticationError, BadRequest, InvalidOrder, RateLimitExceeded))
+                results += [{"error": {"status": 400 if is_rejected else 504, "code": type(error).__name__, "detail": str(error)}}] * len(batch)
+        return [self.parse_placement(place["place"], result) for place, result in zip(places, results, strict=True)]
+
+    def parse_placement(self, request, result):
+        """An order whose outcome is unknown has no status. Its `clientOrderId` lets the program look it up."""
+        if "order" in result:
+            return self.parse_order(result["order"])
+        status = None if is_unknown(result["error"]) else "rejected"
+        return self.safe_order({"status": status, "clientOrderId": request["clientOrderId"], "info": result["error"]})
+
+    def call_order(self, method, id, params):
+        """Names an order by its id or, without one, by the param `clientOrderId`."""
+        path, name = ("order/{id}", id) if id or not params.get("clientOrderId") else ("order/byClientOrderId/{id}", params["clientOrderId"])
+        return self.call(method, path, {"id": quote(str(name), safe=""), **self.omit(params, "clientOrderId")})
 
     def edit_order(self, id, symbol, type, side, amount=None, price=None, params={}):
         self.load_markets()
-        request = {"id": id, **params}
+        request = dict(params)
         if amount is not None:
             request["quantity"] = self.amount_to_precision(symbol, amount)
         if price is not None:
             request["price"] = self.price_to_precision(symbol, price)
-        return self.parse_order(self.call("PUT", "order/{id}", request), self.market(symbol))
+        return self.parse_order(self.call_order("PUT", id, request), self.market(symbol))
 
     def cancel_order(self, id, symbol=None, params={}):
         self.load_markets()
-        return self.parse_order(self.call("DELETE", "order/{id}", {"id": id, **params}))
+        return self.parse_order(self.call_order("DELETE", id, params))
 
     def cancel_all_orders(self, symbol=None, params={}):
         self.load_markets()
@@ -287,7 +328,7 @@ class lockstep(Exchange):
 
     def fetch_order(self, id, symbol=None, params={}):
         self.load_markets()
-        return self.parse_order(self.call("GET", "order/{id}", {"id": id, **params}))
+        return self.parse_order(self.call_order("GET", id, params))
 
     def fetch_orders(self, symbol=None, since=None, limit=None, params={}):
         self.load_markets()
@@ -357,13 +398,14 @@ class lockstep(Exchange):
     def fetch_ledger(self, code=None, since=None, limit=None, params={}):
         self.load_markets()
         entries = self.history("movement", "movements", since, limit, params, lambda entry: code in (None, entry["asset"]))
-        return [self.safe_ledger_entry(self.ledger_entry(entry)) for entry in entries]
+        return [self.safe_ledger_entry(self.ledger_entry(entry), {"code": entry["asset"]}) for entry in entries]
 
     def ledger_entry(self, entry):
         amount = entry["amount"]
         return {
             "id": entry["id"], "account": entry["account"], "referenceId": entry["tradeId"], "type": entry["type"],
             "direction": "out" if amount.startswith("-") else "in", "amount": self.parse_number(amount.removeprefix("-")),
+            "before": self.parse_number(str(Decimal(entry["balance"]) - Decimal(amount))),
             "after": self.parse_number(entry["balance"]), "currency": entry["asset"], "status": "ok",
             "timestamp": entry["time"], "datetime": self.iso8601(entry["time"]), "info": entry,
         }

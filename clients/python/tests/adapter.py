@@ -1,9 +1,15 @@
 """Both classes for ccxt, at an instrument XBT whose base is BTC, with a tick table, for a customer in the second tier of fees."""
 
 import asyncio
+import multiprocessing
 import os
+import sys
+import unittest
+from unittest.mock import patch
 
+import ccxt
 from lockstep_client.ccxt import async_support, lockstep
+from servers import proxy_to, scripted
 
 SETTINGS, PAIR = {"urls": {"api": os.environ["API"].split()[0]}, "apiKey": os.environ["TOKEN"], "timeout": 120_000}, "BTC/USD"
 
@@ -26,3 +32,70 @@ fees = exchange.fetch_trading_fee(PAIR)
 assert all(abs(trade["fee"]["cost"] - trade["cost"] * fees[trade["takerOrMaker"]]) < 0.001 for trade in trades), (fees, trades)
 assert lockstep({"urls": SETTINGS["urls"]}).fetch_trading_fee(PAIR)["taker"] > fees["taker"]
 assert exchange.fetch_balance()["BTC"]["free"] == 1_000_000
+BID = {"symbol": PAIR, "type": "limit", "side": "buy", "amount": 1, "price": 10}
+
+
+def adapter_at(server):
+    adapter = lockstep(SETTINGS | {"urls": {"api": server.address}})
+    adapter.set_markets(exchange.markets)
+    return adapter
+
+
+class Adapter(unittest.TestCase):
+    def test_an_unknown_order_of_a_batch_has_its_client_id_and_no_status(self):
+        with scripted(["504 outcomeUnknown", "409 requestInProgress", "422 offTick"]) as node:
+            orders = adapter_at(node).create_orders([BID] * 3)
+        self.assertEqual([order["status"] for order in orders], [None, None, "rejected"])
+        self.assertEqual([order["clientOrderId"] for order in orders], [item["place"]["clientOrderId"] for item in node.seen[0].items])
+
+    def test_a_failed_batch_does_not_hide_the_batches_before_it(self):
+        for answer, status in ("drop", None), ("429 tooManyRequests", "rejected"):
+            with scripted(["504 outcomeUnknown"] * 20, answer) as node:
+                self.assertEqual([order["status"] for order in adapter_at(node).create_orders([BID] * 21)], [None] * 20 + [status])
+
+    def test_an_unknown_outcome_is_a_timeout(self):
+        for answer in "proxy", "409 requestInProgress", "500 internal", "409 tradingDayEnded":
+            with scripted(answer, day="7") as node:
+                self.assertRaises(ccxt.RequestTimeout, adapter_at(node).create_order, **BID, params={"firstAttemptDay": "7"})
+                self.assertEqual(node.seen[0].day, "7")
+
+    def test_a_client_id_names_an_order(self):
+        named = {"clientOrderId": "a/b?1"}
+        id = exchange.create_order(**BID, params=named)["id"]
+        self.assertEqual(exchange.fetch_order(None, PAIR, named)["id"], id)
+        self.assertEqual(exchange.edit_order("", PAIR, "limit", "buy", 2, None, named)["amount"], 2)
+        self.assertEqual(exchange.cancel_order("", PAIR, named)["status"], "canceled")
+
+    def test_ledger_entries_have_their_currency_and_follow_each_other(self):
+        entries = [entry for entry in exchange.fetch_ledger("USD") if entry["account"] == "me"]
+        self.assertEqual({(entry["currency"], entry["direction"]) for entry in entries}, {("USD", "in"), ("USD", "out")})
+        self.assertEqual([entry["before"] for entry in entries[1:]], [entry["after"] for entry in entries[:-1]])
+
+    def test_tickers_have_the_quote_volume(self):
+        exchange.create_orders([BID, BID | {"side": "sell"}])
+        total = sum(trade["cost"] for trade in exchange.fetch_trades(PAIR))
+        self.assertEqual((exchange.fetch_ticker(PAIR)["quoteVolume"], exchange.fetch_tickers()[PAIR]["quoteVolume"]), (total, total))
+        with patch("lockstep_client.ccxt.synchronous.PAGE", 1):
+            self.assertTrue(10 < exchange.fetch_ticker(PAIR)["vwap"] < 2000.5)
+
+    def test_orders_have_their_fee(self):
+        listed = {order["id"]: order for order in exchange.fetch_orders(PAIR)}
+        for trade in trades:
+            self.assertEqual((exchange.fetch_order(trade["order"])["fee"], listed[trade["order"]]["fee"]), (trade["fee"], trade["fee"]))
+
+    def test_a_failed_read_of_the_fee_does_not_fail_the_order(self):
+        exchange.create_order(**BID)
+        with proxy_to(SETTINGS["urls"]["api"], lambda request: "replace" if request.command == "GET" else None) as proxy:
+            self.assertEqual(adapter_at(proxy).create_order(PAIR, "market", "sell", 1)["status"], "closed")
+
+    def test_a_forked_worker_has_its_own_connection(self):
+        with scripted() as node:
+            adapter = adapter_at(node)
+            port = adapter.call("GET", "time")
+            worker = multiprocessing.get_context("fork").Process(target=lambda: sys.exit(adapter.call("GET", "time") == port))
+            worker.start()
+            worker.join()
+            self.assertEqual(worker.exitcode, 0)
+
+
+unittest.main()

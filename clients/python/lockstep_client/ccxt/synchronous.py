@@ -1,13 +1,17 @@
-# Written by clients/generate.py. Do not edit.
+# Written by clients/generate.py. Do not edit. The source is ccxt/async_support.py.
 """Lockstep for ccxt (https://github.com/ccxt/ccxt): trade by the same calls as on any other exchange.
 
     exchange = lockstep({"urls": {"api": "http://127.0.0.1:8080"}, "apiKey": TOKEN})
     exchange.create_order("AMZN/USD", "limit", "buy", 10, 200)
 
 An order without `timeInForce` lasts for the trading day. Histories take `since`, `limit`, and the params `until` and `paginate`.
+An order's `fee` and a ticker's `quoteVolume` cost further requests. The options `fetchOrderFees` and `fetchQuoteVolume` turn them off.
 """
 
+import os
+from contextlib import suppress
 from decimal import Decimal
+from urllib.parse import quote
 
 from ccxt.base.exchange import Exchange
 from ccxt.base.decimal_to_precision import ROUND, TICK_SIZE
@@ -15,6 +19,7 @@ from ccxt.base.errors import (
     AuthenticationError,
     BadRequest,
     BadSymbol,
+    BaseError,
     ExchangeError,
     ExchangeNotAvailable,
     InsufficientFunds,
@@ -28,6 +33,8 @@ from ccxt.base.errors import (
 
 PAGE = 1000
 BATCH = 20
+# A ticker covers 24 hours in steps of five minutes, and the current step.
+TICKER_CANDLES = 24 * 12 + 1
 TIMES_IN_FORCE = {
     "DAY": "day", "GTC": "goodTillCancel", "GTD": "goodTillDate", "IOC": "immediateOrCancel", "FOK": "fillOrKill",
     "OPG": "atTheOpen", "CLS": "atTheClose",
@@ -35,9 +42,23 @@ TIMES_IN_FORCE = {
 SELF_TRADE = {"NONE": "allow", "EXPIRE_TAKER": "cancelNewest", "EXPIRE_MAKER": "cancelOldest", "EXPIRE_BOTH": "cancelBoth"}
 
 
+def is_unknown(problem):
+    """Whether the request may have been executed despite this problem. A web node sends 503 only before it executes anything."""
+    return (problem["status"] >= 500 and problem["status"] != 503) or problem["code"] in ("requestInProgress", "tradingDayEnded")
+
+
 def stands(trade):
     """Programs add up trades, and ccxt has no way to mark one that the exchange has undone."""
     return trade["state"] != "busted"
+
+
+def value_of(volume, lots):
+    """Returns the value of the first `volume` units of these prices and quantities, or `None` if they have fewer."""
+    value = Decimal(0)
+    for price, quantity in lots:
+        taken = min(volume, Decimal(quantity))
+        value, volume = value + Decimal(price) * taken, volume - taken
+    return None if volume else format(value, "f")
 
 
 def take(records, limit):
@@ -56,6 +77,8 @@ def each(records):
 
 
 class lockstep(Exchange):
+    session_pid = os.getpid()
+
     def describe(self):
         calls = [
             "cancelAllOrders", "cancelAllOrdersAfter", "cancelOrder", "createMarketBuyOrderWithCost", "createMarketOrderWithCost",
@@ -73,6 +96,7 @@ class lockstep(Exchange):
             "requiredCredentials": {"apiKey": True, "secret": False},
             "timeframes": {name: name for name in ["1s", "1m", "5m", "15m", "1h", "4h", "1d", "1w", "1M"]},
             "features": {"spot": {"fetchOHLCV": {"limit": PAGE}}},
+            "options": {"fetchOrderFees": True, "fetchQuoteVolume": True},
             "precisionMode": TICK_SIZE,
             "exceptions": {"exact": {
                 "unauthorized": AuthenticationError,
@@ -82,20 +106,24 @@ class lockstep(Exchange):
                 "unknownOrder": OrderNotFound, "orderFinished": OrderNotFound,
                 "tooManyRequests": RateLimitExceeded, "exchangeBusy": RateLimitExceeded,
                 "notCurrent": ExchangeNotAvailable, "exchangeUnreachable": ExchangeNotAvailable,
-                "outcomeUnknown": RequestTimeout,
+                "outcomeUnknown": RequestTimeout, "tradingDayEnded": RequestTimeout,
             }},
         })
 
     # -- requests ----------------------------------------------------------------------------------------------
 
     def call(self, method, path, params=None):
+        if self.synchronous and self.session and self.session_pid != os.getpid():
+            # Forked workers that shared their parent's sockets would read each other's responses. The session reconnects.
+            self.session.close()
+            self.session_pid = os.getpid()
         public = path == "time" or path.startswith("marketdata/")
         return self.request(path, "public" if public else "private", method, params or {})
 
     def sign(self, path, api="public", method="GET", params={}, headers=None, body=None):
         url = f"{self.urls['api']}/{self.version}/{self.implode_params(path, params)}"
-        params = self.omit(params, self.extract_params(path))
-        headers = {}
+        headers = {"First-Attempt-Day": params["firstAttemptDay"]} if params.get("firstAttemptDay") else {}
+        params = self.omit(params, [*self.extract_params(path), "firstAttemptDay"])
         if api not in ("public", ["public"]):
             self.check_required_credentials()
             headers["Authorization"] = f"Bearer {self.apiKey}"
@@ -107,6 +135,11 @@ class lockstep(Exchange):
         return {"url": url, "method": method, "body": body, "headers": headers}
 
     def handle_errors(self, code, reason, url, method, headers, body, response, request_headers, request_body):
+        is_problem = isinstance(response, dict) and {"status", "code", "detail"} <= response.keys()
+        is_result = isinstance(response, dict) and code < 300
+        # A proxy may have passed the request on, whatever its own status says.
+        if method != "GET" and not is_result and (not is_problem or is_unknown(response)):
+            raise RequestTimeout(f"{self.id} {method} {url} may have been executed: {code} {body}")
         if code < 400 or not isinstance(response, dict):
             return None
         text = f"{self.id} {response.get('detail')} ({response.get('code')})"
@@ -251,21 +284,39 @@ class lockstep(Exchange):
     def fetch_ticker(self, symbol, params={}):
         self.load_markets()
         tickers = (self.call("GET", "marketdata/ticker", {"symbol": self.market_id(symbol), **params}))["tickers"]
-        return self.parse_ticker(tickers[0], self.market(symbol))
+        return self.parse_ticker(tickers[0], self.market(symbol), self.quote_volume(tickers[0]))
 
     def fetch_tickers(self, symbols=None, params={}):
         self.load_markets()
         tickers = (self.call("GET", "marketdata/ticker", params))["tickers"]
-        parsed = [self.parse_ticker(ticker, self.safe_market(ticker["symbol"])) for ticker in tickers]
+        wanted = [ticker for ticker in tickers if not symbols or ticker["symbol"] in self.market_ids(symbols)]
+        parsed = [self.parse_ticker(ticker, self.safe_market(ticker["symbol"]), self.quote_volume(ticker)) for ticker in wanted]
         return self.filter_by_array_tickers(parsed, "symbol", self.market_symbols(symbols))
 
-    def parse_ticker(self, ticker, market=None):
+    def quote_volume(self, ticker):
+        """The API reports only the base volume. Its value is exact if one page has all its trades, and otherwise estimated from candles."""
+        if not (volume := Decimal(ticker["volume"])):
+            return "0"
+        if not self.options["fetchQuoteVolume"]:
+            return None
+        request = {"symbol": ticker["symbol"], "endTime": ticker["time"] + 1}
+        # The ticker's prices remain useful when the history cannot be read.
+        with suppress(BaseError):
+            trades = (self.call("GET", "marketdata/trades", {**request, "limit": PAGE}))["trades"]
+            if value := value_of(volume, [(trade["price"], trade["quantity"]) for trade in trades if stands(trade)]):
+                return value
+            bars = (self.call("GET", "marketdata/candles", {**request, "resolution": "5m", "limit": TICKER_CANDLES}))["candles"]
+            return value_of(volume, [(sum(Decimal(bar[name]) for name in ("open", "high", "low", "close")) / 4, bar["volume"]) for bar in bars[::-1]])
+        return None
+
+    def parse_ticker(self, ticker, market=None, quote_volume=None):
         bid, ask = ticker["bid"] or [None, None], ticker["ask"] or [None, None]
         return self.safe_ticker({
             "symbol": market["symbol"], "timestamp": ticker["time"], "datetime": self.iso8601(ticker["time"]),
             "bid": bid[0], "bidVolume": bid[1], "ask": ask[0], "askVolume": ask[1],
             "open": ticker["open"], "high": ticker["high"], "low": ticker["low"], "close": ticker["last"], "last": ticker["last"],
-            "change": ticker["change"], "percentage": ticker["changePercent"], "baseVolume": ticker["volume"], "info": ticker,
+            "change": ticker["change"], "percentage": ticker["changePercent"], "baseVolume": ticker["volume"],
+            "quoteVolume": quote_volume, "info": ticker,
         }, market)
 
     # -- orders ------------------------------------------------------------------------------------------------
@@ -299,7 +350,7 @@ class lockstep(Exchange):
     def create_order(self, symbol, type, side, amount, price=None, params={}):
         self.load_markets()
         order = self.call("POST", "order", self.order_request(symbol, type, side, amount, price, params))
-        return self.parse_order(order, self.market(symbol))
+        return self.order_with_fee(order, self.market(symbol))
 
     def create_market_order_with_cost(self, symbol, side, cost, params={}):
         return self.create_order(symbol, "market", side, None, None, {**params, "cost": cost})
@@ -314,23 +365,43 @@ class lockstep(Exchange):
         self.load_markets()
         places = [{"place": self.order_request(order.get("symbol"), order.get("type"), order.get("side"), order.get("amount"),
                                                order.get("price"), order.get("params", {}))} for order in orders]
-        results = [result for at in range(0, len(places), BATCH)
-                   for result in (self.call("POST", "order/batch", {"requests": places[at:at + BATCH], **params}))["results"]]
-        return [self.parse_order(result["order"]) if "order" in result
-                else self.safe_order({"status": "rejected", "info": result["error"]}) for result in results]
+        results: list[dict] = []
+        for at in range(0, len(places), BATCH):
+            batch = places[at:at + BATCH]
+            try:
+                results += (self.call("POST", "order/batch", {"requests": batch, **params}))["results"]
+            except BaseError as error:
+                if not results:
+                    raise
+                # Raising would hide the orders that earlier batches have placed.
+                is_rejected = isinstance(error, (AuthenticationError, BadRequest, InvalidOrder, RateLimitExceeded))
+                results += [{"error": {"status": 400 if is_rejected else 504, "code": type(error).__name__, "detail": str(error)}}] * len(batch)
+        return self.with_fees([self.parse_placement(place["place"], result) for place, result in zip(places, results, strict=True)])
+
+    def parse_placement(self, request, result):
+        """An order whose outcome is unknown has no status. Its `clientOrderId` lets the program look it up."""
+        if "order" in result:
+            return self.parse_order(result["order"])
+        status = None if is_unknown(result["error"]) else "rejected"
+        return self.safe_order({"status": status, "clientOrderId": request["clientOrderId"], "info": result["error"]})
+
+    def call_order(self, method, id, params):
+        """Names an order by its id or, without one, by the param `clientOrderId`."""
+        path, name = ("order/{id}", id) if id or not params.get("clientOrderId") else ("order/byClientOrderId/{id}", params["clientOrderId"])
+        return self.call(method, path, {"id": quote(str(name), safe=""), **self.omit(params, "clientOrderId")})
 
     def edit_order(self, id, symbol, type, side, amount=None, price=None, params={}):
         self.load_markets()
-        request = {"id": id, **params}
+        request = dict(params)
         if amount is not None:
             request["quantity"] = self.amount_to_precision(symbol, amount)
         if price is not None:
             request["price"] = self.price_to_precision(symbol, price)
-        return self.parse_order(self.call("PUT", "order/{id}", request), self.market(symbol))
+        return self.order_with_fee(self.call_order("PUT", id, request), self.market(symbol))
 
     def cancel_order(self, id, symbol=None, params={}):
         self.load_markets()
-        return self.parse_order(self.call("DELETE", "order/{id}", {"id": id, **params}))
+        return self.order_with_fee(self.call_order("DELETE", id, params))
 
     def cancel_all_orders(self, symbol=None, params={}):
         self.load_markets()
@@ -342,7 +413,7 @@ class lockstep(Exchange):
 
     def fetch_order(self, id, symbol=None, params={}):
         self.load_markets()
-        return self.parse_order(self.call("GET", "order/{id}", {"id": id, **params}))
+        return self.order_with_fee(self.call_order("GET", id, params))
 
     def fetch_orders(self, symbol=None, since=None, limit=None, params={}):
         self.load_markets()
@@ -356,13 +427,32 @@ class lockstep(Exchange):
         orders = self.records(path, "orders", request, limit if limit and since is None else PAGE)
         orders = {order["id"]: order for order in take(orders, limit if since is None else None)}
         orders = sorted(orders.values(), key=lambda order: int(order["id"]))
-        return [self.parse_order(order) for order in self.first(each(orders), limit, "creationTime")]
+        return self.with_fees([self.parse_order(order) for order in self.first(each(orders), limit, "creationTime")])
 
     def fetch_open_orders(self, symbol=None, since=None, limit=None, params={}):
         return self.fetch_orders(symbol, since, limit, {"status": "open", **params})
 
     def fetch_closed_orders(self, symbol=None, since=None, limit=None, params={}):
         return self.fetch_orders(symbol, since, limit, {"status": "closed", **params})
+
+    def order_with_fee(self, order, market=None):
+        return (self.with_fees([self.parse_order(order, market)]))[0]
+
+    def with_fees(self, orders):
+        """Adds the fees, which only executions carry. A failed read leaves them unset, since an error would suggest that the order failed."""
+        with suppress(BaseError):
+            for order in orders:
+                if order["filled"] and self.options["fetchOrderFees"] and (fee := self.fee_of(order["info"])):
+                    order.update(fee=fee, fees=[fee])
+        return orders
+
+    def fee_of(self, order):
+        """Counts only the executions that this state of the order includes, because it may have traded again since."""
+        cost, missing = Decimal(0), Decimal(order["filledQuantity"])
+        for fill in self.records("participant/execution", "executions", {"orderId": order["id"], "after": 0}):
+            if stands(fill) and missing > 0:
+                cost, missing = cost + Decimal(fill.get("fee") or 0), missing - Decimal(fill["quantity"])
+        return None if missing else {"cost": self.parse_number(str(cost)), "currency": self.safe_market(order["symbol"])["quote"]}
 
     def parse_order(self, order, market=None):
         statuses = {"new": "open", "partiallyFilled": "open", "filled": "closed", "cancelled": "canceled",
@@ -412,13 +502,14 @@ class lockstep(Exchange):
     def fetch_ledger(self, code=None, since=None, limit=None, params={}):
         self.load_markets()
         entries = self.history("movement", "movements", since, limit, params, lambda entry: code in (None, entry["asset"]))
-        return [self.safe_ledger_entry(self.ledger_entry(entry)) for entry in entries]
+        return [self.safe_ledger_entry(self.ledger_entry(entry), {"code": entry["asset"]}) for entry in entries]
 
     def ledger_entry(self, entry):
         amount = entry["amount"]
         return {
             "id": entry["id"], "account": entry["account"], "referenceId": entry["tradeId"], "type": entry["type"],
             "direction": "out" if amount.startswith("-") else "in", "amount": self.parse_number(amount.removeprefix("-")),
+            "before": self.parse_number(str(Decimal(entry["balance"]) - Decimal(amount))),
             "after": self.parse_number(entry["balance"]), "currency": entry["asset"], "status": "ok",
             "timestamp": entry["time"], "datetime": self.iso8601(entry["time"]), "info": entry,
         }

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the types and calls of both clients from the OpenAPI document, and the synchronous ccxt adapter from the asynchronous one.
+"""Writes the types and calls of both clients from the OpenAPI document, and the synchronous Python modules from the asynchronous ones.
 
     curl "$API/v1/openapi.json" | clients/generate.py -
 """
@@ -45,6 +45,8 @@ def type_of(schema, words):
 class Document:
     def __init__(self, document):
         self.schemas = document["components"]["schemas"]
+        added = {"type": "string", "description": "The client adds this if an outcome is unknown. Pass it to your own retry or lookup."}
+        self.schemas["BatchResults"]["properties"]["firstAttemptDay"] = added
         paths = [(path, methods) for path, methods in document["paths"].items() if not path.startswith(INTERNAL)]
         self.calls = [Call(path, method, operation) for path, methods in paths for method, operation in methods.items()]
         self.inputs = self.reached([call.body for call in self.calls])
@@ -76,6 +78,8 @@ class Call:
         # Results have `seq` as a number, which a program must be able to pass on as it is.
         parameters = [it | {"schema": {"type": ["integer", "string"]}} if it["name"] in ("seq", "min_seq") else it for it in parameters]
         self.in_path, self.query, self.has_key = ([it for it in parameters if it["in"] == place] for place in ("path", "query", "header"))
+        # The document does not list the header First-Attempt-Day, which these calls accept.
+        self.takes_day = path.startswith("/v1/order") and (bool(self.has_key) or self.name in ("batchOrders", "getOrderByClientOrderId"))
         body = operation.get("requestBody")
         self.body = body and body["content"]["application/json"]["schema"]
         self.needs_body = body and body.get("required")
@@ -110,24 +114,46 @@ def python_types(document):
             yield from (f"    {field}: {kind}" + (f"  #: {text}" if text else "") for field, (kind, text) in fields.items())
 
 
-def python_calls(document):
+def python_parameters(call):
     def typed(it):
         return f"{snake(it['name'])}: {type_of(it['schema'], PYTHON).removesuffix(' | None')}"
 
-    yield f'"""The calls of the HTTP API. {NOTICE}"""\n\nfrom __future__ import annotations\n\nfrom typing import cast\nfrom urllib.parse import quote\n'
-    yield "from .transport import Transport\nfrom .types import *\n\n\nclass Calls(Transport):\n    \"\"\"One method for each endpoint.\"\"\""
+    required = [typed(it) for it in call.in_path + call.query if it.get("required")]
+    required += [f"body: {type_of(call.body, PYTHON)}" + ("" if call.needs_body else " = None")] if call.body else []
+    optional = [typed(it) for it in call.query if not it.get("required")]
+    optional += ["idempotency_key: str"] * len(call.has_key) + ["first_attempt_day: str"] * call.takes_day
+    return ", ".join(["self", *required, *["*"] * bool(optional), *(f"{it} | None = None" for it in optional)])
+
+
+def python_arguments(call):
+    path = re.sub(r"\{(\w+)\}", lambda found: f"{{quote({snake(found[1])}, safe='')}}", call.path)
+    given = [f'"{call.name}"', f'"{call.method}"', f'f"{path}"' if call.in_path else f'"{path}"']
+    given += ["{" + ", ".join(f'"{it["name"]}": {snake(it["name"])}' for it in call.query) + "}"] if call.query else []
+    given += ["body=body"] * bool(call.body) + ["takes_key=True, key=idempotency_key"] * len(call.has_key)
+    return ", ".join(given + ["takes_day=True, day=first_attempt_day"] * call.takes_day)
+
+
+def python_iterator(document, call):
+    """Yields the method `iter_x` if the call is a `list_x` with pages."""
+    fields = {name: schema for name, schema, _ in document.fields(call.result)}
+    if "next" in fields:
+        [field] = [name for name, schema in fields.items() if schema.get("type") == "array"]
+        name, record = snake(call.name), type_of(fields[field]["items"], PYTHON)
+        yield f"\n    def iter_{name.removeprefix('list_')}({python_parameters(call)}) -> AsyncIterator[{record}]:"
+        yield f'        """Yields the records of all pages of `{name}`. `limit` is the size of a page."""'
+        yield f'        return self._records({python_arguments(call)}, "{field}")'
+
+
+def python_calls(document):
+    yield f'"""The calls of the HTTP API. {NOTICE}"""\n\nfrom __future__ import annotations\n'
+    yield "from collections.abc import AsyncIterator\nfrom typing import cast\nfrom urllib.parse import quote\n"
+    yield "from .async_transport import AsyncTransport\nfrom .types import *\n\n"
+    yield 'class AsyncCalls(AsyncTransport):\n    """One method for each endpoint."""'
     for call in document.calls:
-        arguments = [typed(it) for it in call.in_path + call.query if it.get("required")]
-        arguments += [f"body: {type_of(call.body, PYTHON)}" + ("" if call.needs_body else " = None")] if call.body else []
-        optional = [typed(it) for it in call.query if not it.get("required")] + ["idempotency_key: str"] * len(call.has_key)
-        arguments += ["*", *(f"{it} | None = None" for it in optional)] if optional else []
-        path = re.sub(r"\{(\w+)\}", lambda found: f"{{quote({snake(found[1])}, safe='')}}", call.path)
-        given = [f'"{call.name}"', f'"{call.method}"', f'f"{path}"' if call.in_path else f'"{path}"']
-        given += ["{" + ", ".join(f'"{it["name"]}": {snake(it["name"])}' for it in call.query) + "}"] if call.query else []
-        given += ["body=body"] * bool(call.body) + ["takes_key=True, key=idempotency_key"] * len(call.has_key)
         result = type_of(call.result, PYTHON)
-        yield f'\n    def {snake(call.name)}({", ".join(["self", *arguments])}) -> {result}:\n        """{call.summary}"""'
-        yield f'        return cast("{result}", self._call({", ".join(given)}))'
+        yield f'\n    async def {snake(call.name)}({python_parameters(call)}) -> {result}:\n        """{call.summary}"""'
+        yield f'        return cast("{result}", await self._call({python_arguments(call)}))'
+        yield from python_iterator(document, call)
 
 
 def typescript_types(document):
@@ -167,9 +193,14 @@ def typescript_calls(document):
     yield "}"
 
 
-def synchronous_ccxt():
-    source = (HERE / "python/lockstep_client/ccxt/async_support.py").read_text(encoding="utf-8")
-    return [f"# {NOTICE}", re.sub(r"\b(async|await) |\.async_support", "", source).rstrip()]
+def synchronous(source):
+    """Removes `async` and `await`, and the marks of asynchronous modules, classes and special methods."""
+    return re.sub(r"\b(async|await) |\.async_support|\basync_|Async(?=[A-Z])|(?<=__)a(?=(enter|exit|iter|next)__)", "", source)
+
+
+def synchronous_module(name):
+    source = (HERE / "python/lockstep_client" / name).read_text(encoding="utf-8")
+    return [f"# {NOTICE} The source is {name}.", synchronous(source).rstrip()]
 
 
 def main():
@@ -180,8 +211,10 @@ def main():
     document = Document(json.loads(sys.stdin.buffer.read() if options.document == "-" else Path(options.document).read_bytes()))
     files = {
         "python/lockstep_client/types.py": python_types(document),
-        "python/lockstep_client/calls.py": python_calls(document),
-        "python/lockstep_client/ccxt/synchronous.py": synchronous_ccxt(),
+        "python/lockstep_client/async_calls.py": python_calls(document),
+        "python/lockstep_client/calls.py": map(synchronous, python_calls(document)),
+        **{f"python/lockstep_client/{name}.py": synchronous_module(f"async_{name}.py") for name in ("client", "stream", "transport")},
+        "python/lockstep_client/ccxt/synchronous.py": synchronous_module("ccxt/async_support.py"),
         "typescript/src/types.ts": typescript_types(document),
         "typescript/src/calls.ts": typescript_calls(document),
     }

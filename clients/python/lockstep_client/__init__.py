@@ -4,28 +4,26 @@
     client.place_order({"symbol": "AMZN", "side": "buy", "price": Decimal("200.00"), "quantity": "10"})
 """
 
-from typing import Literal
+from typing import TYPE_CHECKING
 
-from .calls import Calls
+from .calls import Calls as Calls
+from .client import Client
 from .errors import LockstepError, OutcomeUnknown, Rejected, StreamGap, Unavailable
-from .stream import Channel, Message, Subscription
+from .messages import Channel as Channel
+from .messages import Message
+from .stream import Subscription
 
 __all__ = ["Client", "LockstepError", "Message", "OutcomeUnknown", "Rejected", "StreamGap", "Subscription", "Unavailable"]
 
+if TYPE_CHECKING:
+    from .async_client import AsyncClient as AsyncClient
+    from .async_stream import AsyncSubscription as AsyncSubscription
+else:
 
-class Client(Calls):
-    """Repeats each request under one id, at the other web nodes too. Threads can share it."""
+    def __getattr__(name: str) -> type:
+        """Imports the asynchronous classes on first use, so that synchronous programs do not pay for loading aiohttp."""
+        if name not in ("AsyncClient", "AsyncSubscription"):
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        from . import async_client
 
-    def subscribe(
-        self,
-        channel: Channel,
-        *,
-        symbol: str | None = None,
-        resolution: str | None = None,
-        scope: Literal["participant"] | None = None,
-        include: Literal["all"] | None = None,
-        after: int | None = None,
-    ) -> Subscription:
-        """A channel of the WebSocket. It begins with a snapshot, or continues `after` the `seq` of a message."""
-        fields = {"subscribe": channel, "symbol": symbol, "resolution": resolution, "scope": scope, "include": include}
-        return Subscription(self, {name: value for name, value in fields.items() if value is not None}, after)
+        return getattr(async_client, name)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import cast
 from urllib.parse import quote
 
@@ -19,6 +20,10 @@ class Calls(Transport):
     def list_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Executions:
         """Lists executions, of any day."""
         return cast("Executions", self._call("listExecutions", "GET", "/v1/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Iterator[Fill]:
+        """Yields the records of all pages of `list_executions`. `limit` is the size of a page."""
+        return self._records("listExecutions", "GET", "/v1/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "executions")
 
     def get_funding(self) -> Funding:
         """Shows whether the key's owner can deposit and withdraw."""
@@ -76,37 +81,49 @@ class Calls(Transport):
         """Lists trades, of any day."""
         return cast("Trades", self._call("listTrades", "GET", "/v1/marketdata/trades", {"symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
 
+    def iter_trades(self, symbol: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Iterator[Trade]:
+        """Yields the records of all pages of `list_trades`. `limit` is the size of a page."""
+        return self._records("listTrades", "GET", "/v1/marketdata/trades", {"symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "trades")
+
     def list_movements(self, *, type: MovementType | None = None, include: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Movements:
         """Lists deposits, withdrawals, transfers, trades and fees, of any day."""
         return cast("Movements", self._call("listMovements", "GET", "/v1/movement", {"type": type, "include": include, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_movements(self, *, type: MovementType | None = None, include: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Iterator[Movement]:
+        """Yields the records of all pages of `list_movements`. `limit` is the size of a page."""
+        return self._records("listMovements", "GET", "/v1/movement", {"type": type, "include": include, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "movements")
 
     def list_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
         """Lists orders."""
         return cast("Orders", self._call("listOrders", "GET", "/v1/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
 
-    def place_order(self, body: NewOrder, *, idempotency_key: str | None = None) -> Order:
+    def iter_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Iterator[Order]:
+        """Yields the records of all pages of `list_orders`. `limit` is the size of a page."""
+        return self._records("listOrders", "GET", "/v1/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "orders")
+
+    def place_order(self, body: NewOrder, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
         """Enters an order."""
-        return cast("Order", self._call("placeOrder", "POST", "/v1/order", body=body, takes_key=True, key=idempotency_key))
+        return cast("Order", self._call("placeOrder", "POST", "/v1/order", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
-    def cancel_all_orders(self, *, symbol: str | None = None, idempotency_key: str | None = None) -> CancelledAll:
+    def cancel_all_orders(self, *, symbol: str | None = None, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> CancelledAll:
         """Cancels all open orders."""
-        return cast("CancelledAll", self._call("cancelAllOrders", "DELETE", "/v1/order", {"symbol": symbol}, takes_key=True, key=idempotency_key))
+        return cast("CancelledAll", self._call("cancelAllOrders", "DELETE", "/v1/order", {"symbol": symbol}, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
-    def batch_orders(self, body: Batch) -> BatchResults:
+    def batch_orders(self, body: Batch, *, first_attempt_day: str | None = None) -> BatchResults:
         """Carries out several requests."""
-        return cast("BatchResults", self._call("batchOrders", "POST", "/v1/order/batch", body=body))
+        return cast("BatchResults", self._call("batchOrders", "POST", "/v1/order/batch", body=body, takes_day=True, day=first_attempt_day))
 
-    def get_order_by_client_order_id(self, client_order_id: str) -> Order:
+    def get_order_by_client_order_id(self, client_order_id: str, *, first_attempt_day: str | None = None) -> Order:
         """Gives an order by the client's name for it."""
-        return cast("Order", self._call("getOrderByClientOrderId", "GET", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}"))
+        return cast("Order", self._call("getOrderByClientOrderId", "GET", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", takes_day=True, day=first_attempt_day))
 
-    def change_order_by_client_order_id(self, client_order_id: str, body: Change, *, idempotency_key: str | None = None) -> Order:
+    def change_order_by_client_order_id(self, client_order_id: str, body: Change, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
         """Changes an order by the client's name for it."""
-        return cast("Order", self._call("changeOrderByClientOrderId", "PUT", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", body=body, takes_key=True, key=idempotency_key))
+        return cast("Order", self._call("changeOrderByClientOrderId", "PUT", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
-    def cancel_order_by_client_order_id(self, client_order_id: str, *, idempotency_key: str | None = None) -> Order:
+    def cancel_order_by_client_order_id(self, client_order_id: str, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
         """Cancels an order by the client's name for it."""
-        return cast("Order", self._call("cancelOrderByClientOrderId", "DELETE", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", takes_key=True, key=idempotency_key))
+        return cast("Order", self._call("cancelOrderByClientOrderId", "DELETE", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
     def cancel_all_orders_after(self, body: CancelAllAfter) -> Countdown:
         """Cancels all open orders after a timeout, unless it is called again before: a dead man's switch."""
@@ -116,17 +133,21 @@ class Calls(Transport):
         """Gives an order."""
         return cast("Order", self._call("getOrder", "GET", f"/v1/order/{quote(id, safe='')}"))
 
-    def change_order(self, id: str, body: Change, *, idempotency_key: str | None = None) -> Order:
+    def change_order(self, id: str, body: Change, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
         """Changes an order. It keeps its place in the book if only its quantity falls."""
-        return cast("Order", self._call("changeOrder", "PUT", f"/v1/order/{quote(id, safe='')}", body=body, takes_key=True, key=idempotency_key))
+        return cast("Order", self._call("changeOrder", "PUT", f"/v1/order/{quote(id, safe='')}", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
-    def cancel_order(self, id: str, *, idempotency_key: str | None = None) -> Order:
+    def cancel_order(self, id: str, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
         """Cancels an order."""
-        return cast("Order", self._call("cancelOrder", "DELETE", f"/v1/order/{quote(id, safe='')}", takes_key=True, key=idempotency_key))
+        return cast("Order", self._call("cancelOrder", "DELETE", f"/v1/order/{quote(id, safe='')}", takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
 
     def list_participant_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Executions:
         """Lists the executions of all keys and sessions of the key's participant, of any day."""
         return cast("Executions", self._call("listParticipantExecutions", "GET", "/v1/participant/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_participant_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Iterator[Fill]:
+        """Yields the records of all pages of `list_participant_executions`. `limit` is the size of a page."""
+        return self._records("listParticipantExecutions", "GET", "/v1/participant/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "executions")
 
     def turn_kill_switch(self, body: KillSwitch) -> CancelledAll:
         """Turns the participant's own kill switch on or off."""
@@ -135,6 +156,10 @@ class Calls(Transport):
     def list_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
         """Lists the orders of all keys and sessions of the key's participant."""
         return cast("Orders", self._call("listParticipantOrders", "GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Iterator[Order]:
+        """Yields the records of all pages of `list_participant_orders`. `limit` is the size of a page."""
+        return self._records("listParticipantOrders", "GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "orders")
 
     def cancel_participant_orders(self) -> CancelledAll:
         """Cancels the open orders of all keys and sessions of the key's participant."""
@@ -152,6 +177,10 @@ class Calls(Transport):
         """Lists the accounts of this key's owner."""
         return cast("WalletAccounts", self._call("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
 
+    def iter_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Iterator[WalletAccount]:
+        """Yields the records of all pages of `list_wallet_accounts`. `limit` is the size of a page."""
+        return self._records("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}, "accounts")
+
     def open_wallet_account(self, body: NewAccount) -> OpenedAccount:
         """Opens an account."""
         return cast("OpenedAccount", self._call("openWalletAccount", "POST", "/v1/wallet/accounts", body=body))
@@ -163,6 +192,10 @@ class Calls(Transport):
     def list_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
         """Lists the changes of an account's balances."""
         return cast("Postings", self._call("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}))
+
+    def iter_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Iterator[PostingView]:
+        """Yields the records of all pages of `list_wallet_history`. `limit` is the size of a page."""
+        return self._records("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}, "postings")
 
     def set_wallet_account_limits(self, account: str, body: NewLimits, *, idempotency_key: str | None = None) -> Executed:
         """Replaces the limits of a balance. The key needs `manage_accounts`."""
@@ -192,6 +225,10 @@ class Calls(Transport):
         """Lists the open holds of this key's owner."""
         return cast("Holds", self._call("listHolds", "GET", "/v1/wallet/holds", {"account": account, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}))
 
+    def iter_holds(self, *, account: str | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Iterator[TransferView]:
+        """Yields the records of all pages of `list_holds`. `limit` is the size of a page."""
+        return self._records("listHolds", "GET", "/v1/wallet/holds", {"account": account, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}, "holds")
+
     def hold_balance(self, body: NewHold, *, idempotency_key: str | None = None) -> Executed:
         """Reserves money for a transfer."""
         return cast("Executed", self._call("holdBalance", "POST", "/v1/wallet/holds", body=body, takes_key=True, key=idempotency_key))
@@ -207,6 +244,10 @@ class Calls(Transport):
     def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
         """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
         return cast("Postings", self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent}))
+
+    def iter_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Iterator[PostingView]:
+        """Yields the records of all pages of `list_wallet_postings`. `limit` is the size of a page."""
+        return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent}, "postings")
 
     def transfer_legs(self, body: LegsTransfer, *, idempotency_key: str | None = None) -> Executed:
         """Transfers money between several accounts at once."""

@@ -1,61 +1,54 @@
+# Written by clients/generate.py. Do not edit. The source is async_stream.py.
 """One channel of the WebSocket, continued at another web node when its connection fails."""
 
 import json
+import math
 import time
-from collections.abc import Generator
-from decimal import Decimal
-from typing import Any, Literal, Required, Self, TypeAlias, TypedDict
+from typing import Any, Self
 
 from websockets.exceptions import WebSocketException
-from websockets.sync.client import connect
 
 from . import exact
 from .calls import Calls
-from .errors import Rejected, StreamGap, Unavailable
-from .transport import backoff
-from .types import Bar, Fill, Order, PostingView, Ticker, Trade
+from .network import Socket, sleep
+from .attempts import backoff, is_transient
+from .errors import LockstepError, Rejected, StreamGap, Unavailable
+from .messages import Channel as Channel
+from .messages import Message as Message
+from .network import PING_SECONDS as PING_SECONDS
 
-Channel: TypeAlias = Literal["book", "ticker", "phases", "trades", "candles", "orders", "postings"]
-PING_SECONDS = 5
 POLL_SECONDS = 0.2
 # The records of a channel that a snapshot does not have all of.
 RECORDS = {"trades": "trades", "orders": "executions"}
 
 
-class Message(TypedDict, total=False):
-    """The changes from `after` to `seq`. Without `after` it is a snapshot, which replaces the book or the open orders."""
-
-    channel: Required[Channel]
-    seq: Required[int]
-    after: int
-    more: bool
-    symbol: str
-    bids: list[list[Decimal]]
-    asks: list[list[Decimal]]
-    ticker: Ticker
-    phases: list[dict[str, Any]]
-    trades: list[Trade]
-    candles: list[Bar]
-    orders: list[Order]
-    executions: list[Fill]
-    postings: list[PostingView]
-
-
 class Subscription:
-    """An iterator of messages, which connects when it is first read. It misses no posting, execution or trade."""
+    """An iterator of messages, which misses no posting, execution or trade."""
 
-    def __init__(self, client: Calls, fields: dict[str, str], after: int | None) -> None:
+    def __init__(self, client: Calls, fields: dict[str, str], after: int | None, timeout: float | None = None) -> None:
         self.seq = after
         """The position of the last message, at which a later subscription can continue."""
-        self._client, self._fields, self._is_closed = client, fields, False
+        self.timeout = timeout
+        """The seconds after which a read raises `TimeoutError`. The subscription can be read again afterwards."""
+        self._client, self._fields, self._is_closed, self._closings = client, fields, False, client._closings
+        self._node, self._failures, self._failing_since = client._node, 0, 0.0
+        self._socket: Socket | None = None
+        # This is the last `seq` received on the current connection, which reveals a gap.
+        self._position = after
         self._last_id: int | None = None
-        self._messages = self._follow()
+        # A message stays here until it is delivered, so an interrupted read loses nothing.
+        self._pending: Message | None = None
+        self._start_error: LockstepError | None = None
 
     def __iter__(self) -> Self:
         return self
 
     def __next__(self) -> Message:
-        return next(self._messages)
+        try:
+            return self._read()
+        except (LockstepError, StopIteration):
+            self.close()
+            raise
 
     def __enter__(self) -> Self:
         return self
@@ -64,51 +57,81 @@ class Subscription:
         self.close()
 
     def close(self) -> None:
-        """Ends the iteration, also from another thread."""
+        """Ends the iteration, even while another caller waits for a message."""
         self._is_closed = True
+        self._disconnect()
+
+    def _is_open(self) -> bool:
+        return not self._is_closed and self._closings == self._client._closings
+
+    def _start(self) -> None:
+        """Waits for the snapshot, which fixes where the subscription begins. With `after`, there may be none, so connecting suffices."""
+        deadline = time.monotonic() + self._client.patience + self._client.timeout
         try:
-            self._messages.close()
-        except ValueError:
-            pass  # The thread that reads it notices the flag.
+            while self._is_open() and not (self._pending if self.seq is None else self._socket):
+                if time.monotonic() >= deadline:
+                    raise Unavailable("the web node has sent no snapshot")
+                self._poll(POLL_SECONDS)
+        except LockstepError as error:
+            # Programs catch the errors of a subscription around their reads.
+            self._start_error = error
+            self._disconnect()
 
-    def _follow(self) -> Generator[Message, None, None]:
-        addresses, node, failures, failing_since = self._client.addresses, self._client._node, 0, 0.0
-        while not self._is_closed:
-            try:
-                for message in self._receive(addresses[node % len(addresses)]):
-                    failures = 0
-                    if message:
-                        yield message
-            except (OSError, WebSocketException) as error:
-                failing_since = failing_since if failures else time.monotonic()
-                node, failures = node + 1, failures + 1
-                if time.monotonic() - failing_since >= self._client.patience:
-                    raise Unavailable(str(error)) from error
-                time.sleep(backoff(failures))
-
-    def _receive(self, address: str) -> Generator[Message | None, None, None]:
-        """The messages of one connection, and `None` while it is quiet."""
-        client = self._client
-        token = client.token if self._fields["subscribe"] in ("orders", "postings") else None
-        url, tls = f"ws{address.removeprefix('http')}/v1/stream", client.tls if address.startswith("https") else None
-        with connect(url, ssl=tls, proxy=None, open_timeout=client.timeout, close_timeout=1, ping_interval=PING_SECONDS, ping_timeout=PING_SECONDS, max_size=None) as socket:
-            socket.send(json.dumps({name: value for name, value in {**self._fields, "token": token, "after": self.seq}.items() if value is not None}))
-            position = self.seq
-            while not self._is_closed:
-                try:
-                    message = exact.loads(socket.recv(POLL_SECONDS))
-                except TimeoutError:
-                    yield None
-                    continue
-                if problem := message.get("error"):
-                    raise ConnectionError(problem["detail"]) if problem["status"] == 429 or problem["status"] >= 500 else Rejected(problem)
-                if position is not None and message.get("after", 0) > position:
-                    raise ConnectionError(f"{address} has left out the changes after {position}")
+    def _read(self) -> Message:
+        deadline = time.monotonic() + (math.inf if self.timeout is None else self.timeout)
+        while self._is_open():
+            if self._start_error:
+                raise self._start_error
+            if message := self._pending:
                 self._complete(message)
-                position = message["seq"]
                 # A snapshot in several parts cannot be continued in its middle.
-                self.seq = None if message.get("more") else position
-                yield message
+                self._pending, self.seq = None, None if message.get("more") else message["seq"]
+                return message
+            self._poll(max(0, min(POLL_SECONDS, deadline - time.monotonic())))
+            if self._pending is None and time.monotonic() >= deadline:
+                raise TimeoutError(f"no message has arrived within {self.timeout} seconds")
+        raise StopIteration
+
+    def _poll(self, seconds: float) -> None:
+        try:
+            socket = self._socket or self._connect()
+            if (text := socket.receive(seconds)) is not None:
+                self._accept(exact.loads(text))
+            self._failures = 0
+        except (OSError, WebSocketException) as error:
+            self._disconnect()
+            if self._is_open():
+                self._fail_over(error)
+
+    def _connect(self) -> Socket:
+        client = self._client
+        address = client.addresses[self._node % len(client.addresses)]
+        token = client.token if self._fields["subscribe"] in ("orders", "postings") else None
+        request = {**self._fields, "token": token, "after": self.seq}
+        socket = client._network.open_socket(f"ws{address.removeprefix('http')}/v1/stream")
+        socket.send(json.dumps({name: value for name, value in request.items() if value is not None}))
+        self._socket, self._position = socket, self.seq
+        return socket
+
+    def _disconnect(self) -> None:
+        socket, self._socket = self._socket, None
+        if socket:
+            socket.close()
+
+    def _fail_over(self, error: Exception) -> None:
+        if not self._failures:
+            self._failing_since = time.monotonic()
+        self._node, self._failures = self._node + 1, self._failures + 1
+        if time.monotonic() - self._failing_since >= self._client.patience:
+            raise Unavailable(str(error)) from error
+        sleep(backoff(self._failures))
+
+    def _accept(self, message: Any) -> None:
+        if problem := message.get("error"):
+            raise ConnectionError(problem["detail"]) if is_transient(problem) else Rejected(problem)
+        if self._position is not None and message.get("after", 0) > self._position:
+            raise ConnectionError(f"the web node has left out the changes after {self._position}")
+        self._pending, self._position = message, message["seq"]
 
     def _complete(self, message: Any) -> None:
         """Gives a later snapshot the records since the last message, and drops the trades that an update repeats."""
@@ -139,5 +162,5 @@ class Subscription:
             if after < last:
                 if time.monotonic() >= deadline:
                     raise StreamGap(f"no web node has the {name} after {after}")
-                time.sleep(POLL_SECONDS)  # This web node is behind the one that has sent the snapshot.
+                sleep(POLL_SECONDS)  # This web node is behind the one that has sent the snapshot.
         return records

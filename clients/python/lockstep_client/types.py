@@ -110,6 +110,7 @@ class BatchResults(TypedDict):
     """The answers to a batch, in the order of its requests."""
 
     results: list[BatchResult]  #: One for each request.
+    firstAttemptDay: NotRequired[str]  #: The client adds this if an outcome is unknown. Pass it to your own retry or lookup.
 
 
 class Book(TypedDict):

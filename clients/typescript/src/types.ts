@@ -132,6 +132,8 @@ export interface BatchResult {
 export interface BatchResults {
   /** One for each request. */
   results: Array<BatchResult>;
+  /** The client adds this if an outcome is unknown. Pass it to your own retry or lookup. */
+  firstAttemptDay?: string;
 }
 
 /** A book by price. */

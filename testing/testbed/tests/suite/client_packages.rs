@@ -17,20 +17,21 @@ struct Installation(TempDir);
 
 impl Installation {
     fn python() -> Option<Self> {
-        let check =
-            "import sys, flit_core, urllib3, websockets.sync.client; assert sys.version_info >= (3, 11)";
-        has("Python 3.11 with packages (pip install flit_core urllib3 websockets)", "python3", &["-c", check]).then(|| {
+        let check = "import sys, aiohttp, flit_core, urllib3, websockets.sync.client; assert sys.version_info >= (3, 11)";
+        has("Python 3.11 with packages (pip install aiohttp flit_core urllib3 websockets)", "python3", &["-c", check]).then(|| {
             Self::by(r#""$ROOT/scripts/package" python; python3 -m pip install --quiet --no-index --no-deps --target . ./*.whl"#)
         })
     }
 
     fn typescript() -> Option<Self> {
         let compiler = repository().join("clients/typescript/node_modules/.bin/tsc");
-        has("TypeScript (npm ci --prefix clients/typescript)", compiler.to_str().unwrap(), &["--version"]).then(|| {
+        let need = "TypeScript (npm ci --prefix clients/typescript)";
+        (has_python() && has(need, compiler.to_str().unwrap(), &["--version"])).then(|| {
             Self::by(
                 r#""$ROOT/scripts/package" typescript; tools=$ROOT/clients/typescript/node_modules; echo '{}' > package.json
                 npm install --offline --no-audit --no-fund --install-links "$tools/ws" ./*.tgz
                 cp "$ROOT"/clients/typescript/tests/*.mts .
+                python3 "$ROOT/clients/python/tests/manual.py" "$ROOT/docs"
                 "$tools/.bin/tsc" --strict --module nodenext --target es2022 --typeRoots "$tools/@types" --types node ./*.mts"#,
             )
         })
@@ -128,11 +129,46 @@ fn their_types_and_calls_are_those_of_the_openapi_document() {
 #[test]
 fn the_python_client_has_each_request_executed_once_and_misses_nothing() {
     let Some(python) = Installation::python() else { return };
-    succeed(
-        &mut python
-            .shell(r#"python3 "$ROOT/clients/python/tests/outcomes.py" "$ROOT/clients/outcomes.json""#),
-    );
     run_under_kills(python.shell(r#"exec python3 "$ROOT/clients/python/tests/failover.py""#));
+}
+
+#[test]
+fn the_python_clients_report_the_outcome_of_scripted_responses() {
+    if has("OpenSSL (apt-get install openssl)", "openssl", &["version"])
+        && let Some(python) = Installation::python()
+    {
+        let script = r#"python3 "$ROOT/clients/python/tests/outcomes.py" "$ROOT/clients/outcomes.json""#;
+        succeed(&mut python.shell(script));
+    }
+}
+
+#[test]
+fn the_python_clients_work_in_scripts_under_gunicorn_and_in_fastapi() {
+    let Some(python) = Installation::python() else { return };
+    let (_market, variables) = start_market();
+    let run = |program: &str| {
+        let script = format!(r#"python3 "$ROOT"/clients/python/tests/{program}"#);
+        succeed(python.shell(&script).envs(variables.clone()));
+    };
+    run("programs.py");
+    let need = "gunicorn and FastAPI (pip install gunicorn fastapi uvicorn)";
+    if has(need, "python3", &["-c", "import fastapi, gunicorn, uvicorn"]) {
+        run("services.py gunicorn");
+        run("services.py fastapi");
+    }
+}
+
+#[test]
+fn the_python_programs_of_the_manual_pass_pyright() {
+    // Without Node.js, or without this variable, the launcher of pyright would go to the network.
+    let pyright = "PYRIGHT_PYTHON_IGNORE_WARNINGS=1 python3 -m pyright";
+    let check = format!("node --version && {pyright} --version");
+    if has("pyright (apt-get install nodejs; pip install pyright)", "bash", &["-c", &check])
+        && let Some(python) = Installation::python()
+    {
+        let extract = r#"python3 "$ROOT/clients/python/tests/manual.py" "$ROOT/docs""#;
+        succeed(&mut python.shell(&format!("{extract}; {pyright} manual_*.py")));
+    }
 }
 
 #[test]

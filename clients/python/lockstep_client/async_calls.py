@@ -1,0 +1,266 @@
+"""The calls of the HTTP API. Written by clients/generate.py. Do not edit."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from typing import cast
+from urllib.parse import quote
+
+from .async_transport import AsyncTransport
+from .types import *
+
+
+class AsyncCalls(AsyncTransport):
+    """One method for each endpoint."""
+
+    async def get_account(self) -> Holdings:
+        """Gives money and positions."""
+        return cast("Holdings", await self._call("getAccount", "GET", "/v1/account"))
+
+    async def list_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Executions:
+        """Lists executions, of any day."""
+        return cast("Executions", await self._call("listExecutions", "GET", "/v1/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> AsyncIterator[Fill]:
+        """Yields the records of all pages of `list_executions`. `limit` is the size of a page."""
+        return self._records("listExecutions", "GET", "/v1/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "executions")
+
+    async def get_funding(self) -> Funding:
+        """Shows whether the key's owner can deposit and withdraw."""
+        return cast("Funding", await self._call("getFunding", "GET", "/v1/funding"))
+
+    async def create_deposit(self, body: NewDeposit) -> Payment:
+        """Begins a deposit by card. It needs the scope `transfer`."""
+        return cast("Payment", await self._call("createDeposit", "POST", "/v1/funding/deposits", body=body))
+
+    async def get_deposit(self, id: str) -> Payment:
+        """Shows a deposit."""
+        return cast("Payment", await self._call("getDeposit", "GET", f"/v1/funding/deposits/{quote(id, safe='')}"))
+
+    async def create_onboarding(self, body: NewOnboarding) -> Onboarding:
+        """Opens the provider's form for the bank details. It needs the scope `withdraw`."""
+        return cast("Onboarding", await self._call("createOnboarding", "POST", "/v1/funding/onboarding", body=body))
+
+    async def create_withdrawal(self, body: NewWithdrawal) -> Payment:
+        """Pays money out to the customer's bank. It needs the scope `withdraw`."""
+        return cast("Payment", await self._call("createWithdrawal", "POST", "/v1/funding/withdrawals", body=body))
+
+    async def get_withdrawal(self, id: str) -> Payment:
+        """Shows a withdrawal."""
+        return cast("Payment", await self._call("getWithdrawal", "GET", f"/v1/funding/withdrawals/{quote(id, safe='')}"))
+
+    async def list_keys(self) -> Keys:
+        """Lists the API keys of the key's participant."""
+        return cast("Keys", await self._call("listKeys", "GET", "/v1/keys"))
+
+    async def create_key(self, body: NewKey) -> Key:
+        """Creates an API key. It needs the scope `keys`."""
+        return cast("Key", await self._call("createKey", "POST", "/v1/keys", body=body))
+
+    async def revoke_key(self, id: str) -> Key:
+        """Revokes an API key for good. It needs the scope `keys`. The key's open orders stay."""
+        return cast("Key", await self._call("revokeKey", "DELETE", f"/v1/keys/{quote(id, safe='')}"))
+
+    async def list_candles(self, symbol: str, resolution: Stretch, *, start_time: Time | None = None, end_time: Time | None = None, after: Time | None = None, limit: int | None = None) -> Candles:
+        """Lists candles, of any day."""
+        return cast("Candles", await self._call("listCandles", "GET", "/v1/marketdata/candles", {"symbol": symbol, "resolution": resolution, "startTime": start_time, "endTime": end_time, "after": after, "limit": limit}))
+
+    async def list_instruments(self) -> Listings:
+        """Lists what can be traded."""
+        return cast("Listings", await self._call("listInstruments", "GET", "/v1/marketdata/instruments"))
+
+    async def get_book(self, symbol: str, *, depth: int | None = None) -> Book:
+        """Gives a book by price."""
+        return cast("Book", await self._call("getBook", "GET", "/v1/marketdata/orderBook/L2", {"symbol": symbol, "depth": depth}))
+
+    async def list_tickers(self, *, symbol: str | None = None) -> Tickers:
+        """Gives the last price, the best bid and ask, and the statistics of 24 hours."""
+        return cast("Tickers", await self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol}))
+
+    async def list_trades(self, symbol: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Trades:
+        """Lists trades, of any day."""
+        return cast("Trades", await self._call("listTrades", "GET", "/v1/marketdata/trades", {"symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_trades(self, symbol: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> AsyncIterator[Trade]:
+        """Yields the records of all pages of `list_trades`. `limit` is the size of a page."""
+        return self._records("listTrades", "GET", "/v1/marketdata/trades", {"symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "trades")
+
+    async def list_movements(self, *, type: MovementType | None = None, include: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Movements:
+        """Lists deposits, withdrawals, transfers, trades and fees, of any day."""
+        return cast("Movements", await self._call("listMovements", "GET", "/v1/movement", {"type": type, "include": include, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_movements(self, *, type: MovementType | None = None, include: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> AsyncIterator[Movement]:
+        """Yields the records of all pages of `list_movements`. `limit` is the size of a page."""
+        return self._records("listMovements", "GET", "/v1/movement", {"type": type, "include": include, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "movements")
+
+    async def list_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
+        """Lists orders."""
+        return cast("Orders", await self._call("listOrders", "GET", "/v1/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> AsyncIterator[Order]:
+        """Yields the records of all pages of `list_orders`. `limit` is the size of a page."""
+        return self._records("listOrders", "GET", "/v1/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "orders")
+
+    async def place_order(self, body: NewOrder, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
+        """Enters an order."""
+        return cast("Order", await self._call("placeOrder", "POST", "/v1/order", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
+
+    async def cancel_all_orders(self, *, symbol: str | None = None, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> CancelledAll:
+        """Cancels all open orders."""
+        return cast("CancelledAll", await self._call("cancelAllOrders", "DELETE", "/v1/order", {"symbol": symbol}, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
+
+    async def batch_orders(self, body: Batch, *, first_attempt_day: str | None = None) -> BatchResults:
+        """Carries out several requests."""
+        return cast("BatchResults", await self._call("batchOrders", "POST", "/v1/order/batch", body=body, takes_day=True, day=first_attempt_day))
+
+    async def get_order_by_client_order_id(self, client_order_id: str, *, first_attempt_day: str | None = None) -> Order:
+        """Gives an order by the client's name for it."""
+        return cast("Order", await self._call("getOrderByClientOrderId", "GET", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", takes_day=True, day=first_attempt_day))
+
+    async def change_order_by_client_order_id(self, client_order_id: str, body: Change, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
+        """Changes an order by the client's name for it."""
+        return cast("Order", await self._call("changeOrderByClientOrderId", "PUT", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
+
+    async def cancel_order_by_client_order_id(self, client_order_id: str, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
+        """Cancels an order by the client's name for it."""
+        return cast("Order", await self._call("cancelOrderByClientOrderId", "DELETE", f"/v1/order/byClientOrderId/{quote(client_order_id, safe='')}", takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
+
+    async def cancel_all_orders_after(self, body: CancelAllAfter) -> Countdown:
+        """Cancels all open orders after a timeout, unless it is called again before: a dead man's switch."""
+        return cast("Countdown", await self._call("cancelAllOrdersAfter", "POST", "/v1/order/cancelAllAfter", body=body))
+
+    async def get_order(self, id: str) -> Order:
+        """Gives an order."""
+        return cast("Order", await self._call("getOrder", "GET", f"/v1/order/{quote(id, safe='')}"))
+
+    async def change_order(self, id: str, body: Change, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
+        """Changes an order. It keeps its place in the book if only its quantity falls."""
+        return cast("Order", await self._call("changeOrder", "PUT", f"/v1/order/{quote(id, safe='')}", body=body, takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
+
+    async def cancel_order(self, id: str, *, idempotency_key: str | None = None, first_attempt_day: str | None = None) -> Order:
+        """Cancels an order."""
+        return cast("Order", await self._call("cancelOrder", "DELETE", f"/v1/order/{quote(id, safe='')}", takes_key=True, key=idempotency_key, takes_day=True, day=first_attempt_day))
+
+    async def list_participant_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Executions:
+        """Lists the executions of all keys and sessions of the key's participant, of any day."""
+        return cast("Executions", await self._call("listParticipantExecutions", "GET", "/v1/participant/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_participant_executions(self, *, symbol: str | None = None, order_id: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> AsyncIterator[Fill]:
+        """Yields the records of all pages of `list_participant_executions`. `limit` is the size of a page."""
+        return self._records("listParticipantExecutions", "GET", "/v1/participant/execution", {"symbol": symbol, "orderId": order_id, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "executions")
+
+    async def turn_kill_switch(self, body: KillSwitch) -> CancelledAll:
+        """Turns the participant's own kill switch on or off."""
+        return cast("CancelledAll", await self._call("turnKillSwitch", "POST", "/v1/participant/killSwitch", body=body))
+
+    async def list_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Orders:
+        """Lists the orders of all keys and sessions of the key's participant."""
+        return cast("Orders", await self._call("listParticipantOrders", "GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}))
+
+    def iter_participant_orders(self, *, status: OrderFilter | None = None, symbol: str | None = None, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> AsyncIterator[Order]:
+        """Yields the records of all pages of `list_participant_orders`. `limit` is the size of a page."""
+        return self._records("listParticipantOrders", "GET", "/v1/participant/order", {"status": status, "symbol": symbol, "startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "after": after}, "orders")
+
+    async def cancel_participant_orders(self) -> CancelledAll:
+        """Cancels the open orders of all keys and sessions of the key's participant."""
+        return cast("CancelledAll", await self._call("cancelParticipantOrders", "DELETE", "/v1/participant/order"))
+
+    async def cancel_participant_order(self, id: str) -> CancelledAll:
+        """Cancels an order of any key or session of the key's participant."""
+        return cast("CancelledAll", await self._call("cancelParticipantOrder", "DELETE", f"/v1/participant/order/{quote(id, safe='')}"))
+
+    async def get_time(self) -> ServerTime:
+        """Gives the server's time."""
+        return cast("ServerTime", await self._call("getTime", "GET", "/v1/time"))
+
+    async def list_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccounts:
+        """Lists the accounts of this key's owner."""
+        return cast("WalletAccounts", await self._call("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
+
+    def iter_wallet_accounts(self, *, prefix: str | None = None, limit: int | None = None, before: str | None = None, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> AsyncIterator[WalletAccount]:
+        """Yields the records of all pages of `list_wallet_accounts`. `limit` is the size of a page."""
+        return self._records("listWalletAccounts", "GET", "/v1/wallet/accounts", {"prefix": prefix, "limit": limit, "before": before, "at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}, "accounts")
+
+    async def open_wallet_account(self, body: NewAccount) -> OpenedAccount:
+        """Opens an account."""
+        return cast("OpenedAccount", await self._call("openWalletAccount", "POST", "/v1/wallet/accounts", body=body))
+
+    async def get_wallet_account(self, account: str, *, at: Time | None = None, seq: int | str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> WalletAccount:
+        """Shows an account, at present or at a past moment."""
+        return cast("WalletAccount", await self._call("getWalletAccount", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}", {"at": at, "seq": seq, "min_seq": min_seq, "consistent": consistent}))
+
+    async def list_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
+        """Lists the changes of an account's balances."""
+        return cast("Postings", await self._call("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}))
+
+    def iter_wallet_history(self, account: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> AsyncIterator[PostingView]:
+        """Yields the records of all pages of `list_wallet_history`. `limit` is the size of a page."""
+        return self._records("listWalletHistory", "GET", f"/v1/wallet/accounts/{quote(account, safe='')}/history", {"startTime": start_time, "endTime": end_time, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}, "postings")
+
+    async def set_wallet_account_limits(self, account: str, body: NewLimits, *, idempotency_key: str | None = None) -> Executed:
+        """Replaces the limits of a balance. The key needs `manage_accounts`."""
+        return cast("Executed", await self._call("setWalletAccountLimits", "POST", f"/v1/wallet/accounts/{quote(account, safe='')}/limits", body=body, takes_key=True, key=idempotency_key))
+
+    async def set_wallet_account_metadata(self, account: str, body: NewMetadata, *, idempotency_key: str | None = None) -> Executed:
+        """Replaces the metadata of an account."""
+        return cast("Executed", await self._call("setWalletAccountMetadata", "POST", f"/v1/wallet/accounts/{quote(account, safe='')}/metadata", body=body, takes_key=True, key=idempotency_key))
+
+    async def set_wallet_account_status(self, account: str, body: NewStatus, *, idempotency_key: str | None = None) -> Executed:
+        """Freezes, reopens or closes an account. The key needs `manage_accounts`."""
+        return cast("Executed", await self._call("setWalletAccountStatus", "POST", f"/v1/wallet/accounts/{quote(account, safe='')}/status", body=body, takes_key=True, key=idempotency_key))
+
+    async def transfer_balance(self, body: BalanceTransfer, *, idempotency_key: str | None = None) -> Executed:
+        """Transfers money from one account to another, here or in another cluster."""
+        return cast("Executed", await self._call("transferBalance", "POST", "/v1/wallet/balance_transfer", body=body, takes_key=True, key=idempotency_key))
+
+    async def bulk_transfers(self, body: Bulk) -> BulkResults:
+        """Executes many requests to the ledger."""
+        return cast("BulkResults", await self._call("bulkTransfers", "POST", "/v1/wallet/bulk", body=body))
+
+    async def execute_group(self, body: Group) -> ExecutedGroup:
+        """Executes operations all or not at all."""
+        return cast("ExecutedGroup", await self._call("executeGroup", "POST", "/v1/wallet/groups", body=body))
+
+    async def list_holds(self, *, account: str | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Holds:
+        """Lists the open holds of this key's owner."""
+        return cast("Holds", await self._call("listHolds", "GET", "/v1/wallet/holds", {"account": account, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}))
+
+    def iter_holds(self, *, account: str | None = None, limit: int | None = None, before: str | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> AsyncIterator[TransferView]:
+        """Yields the records of all pages of `list_holds`. `limit` is the size of a page."""
+        return self._records("listHolds", "GET", "/v1/wallet/holds", {"account": account, "limit": limit, "before": before, "min_seq": min_seq, "consistent": consistent}, "holds")
+
+    async def hold_balance(self, body: NewHold, *, idempotency_key: str | None = None) -> Executed:
+        """Reserves money for a transfer."""
+        return cast("Executed", await self._call("holdBalance", "POST", "/v1/wallet/holds", body=body, takes_key=True, key=idempotency_key))
+
+    async def post_hold(self, transaction_id: str, body: PostHold | None = None, *, idempotency_key: str | None = None) -> Executed:
+        """Transfers reserved money, or a part of it."""
+        return cast("Executed", await self._call("postHold", "POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/post", body=body, takes_key=True, key=idempotency_key))
+
+    async def void_hold(self, transaction_id: str, body: VoidHold | None = None, *, idempotency_key: str | None = None) -> Executed:
+        """Releases reserved money."""
+        return cast("Executed", await self._call("voidHold", "POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/void", body=body, takes_key=True, key=idempotency_key))
+
+    async def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
+        """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
+        return cast("Postings", await self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent}))
+
+    def iter_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> AsyncIterator[PostingView]:
+        """Yields the records of all pages of `list_wallet_postings`. `limit` is the size of a page."""
+        return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent}, "postings")
+
+    async def transfer_legs(self, body: LegsTransfer, *, idempotency_key: str | None = None) -> Executed:
+        """Transfers money between several accounts at once."""
+        return cast("Executed", await self._call("transferLegs", "POST", "/v1/wallet/transfers", body=body, takes_key=True, key=idempotency_key))
+
+    async def get_transfer(self, transaction_id: str, *, min_seq: int | str | None = None, consistent: bool | None = None) -> TransferView:
+        """Shows what became of a request."""
+        return cast("TransferView", await self._call("getTransfer", "GET", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}", {"min_seq": min_seq, "consistent": consistent}))
+
+    async def cancel_transfer(self, transaction_id: str) -> TransferView:
+        """Makes sure that no request with this id is executed from now on, and shows what became of the one that was."""
+        return cast("TransferView", await self._call("cancelTransfer", "DELETE", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}"))
+
+    async def reverse_transfer(self, transaction_id: str, body: NewReversal | None = None) -> Executed:
+        """Moves back what a transfer or a posted hold has moved. This happens once."""
+        return cast("Executed", await self._call("reverseTransfer", "POST", f"/v1/wallet/transfers/{quote(transaction_id, safe='')}/reverse", body=body))

@@ -1,0 +1,38 @@
+# Written by clients/generate.py. Do not edit. The source is async_client.py.
+"""The client that programs use: the generated calls, and subscriptions."""
+
+from typing import Literal, Self
+
+from .calls import Calls
+from .stream import Subscription
+from .messages import Channel
+
+
+class Client(Calls):
+    """Repeats each request under one id, at the other web nodes too. Concurrent callers and forked workers can share it."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def subscribe(
+        self,
+        channel: Channel,
+        *,
+        symbol: str | None = None,
+        resolution: str | None = None,
+        scope: Literal["participant"] | None = None,
+        include: Literal["all"] | None = None,
+        after: int | None = None,
+        timeout: float | None = None,
+    ) -> Subscription:
+        """Follows a channel of the WebSocket from now on. It begins with a snapshot, or continues `after` the `seq` of a message.
+
+        A read raises `TimeoutError` after `timeout` seconds without a message. If subscribing fails, the first read raises the error.
+        """
+        fields = {"subscribe": channel, "symbol": symbol, "resolution": resolution, "scope": scope, "include": include}
+        subscription = Subscription(self, {name: value for name, value in fields.items() if value is not None}, after, timeout)
+        subscription._start()
+        return subscription

@@ -1,0 +1,27 @@
+"""The types of the WebSocket, which the OpenAPI document does not describe."""
+
+from decimal import Decimal
+from typing import Any, Literal, Required, TypeAlias, TypedDict
+
+from .types import Bar, Fill, Order, PostingView, Ticker, Trade
+
+Channel: TypeAlias = Literal["book", "ticker", "phases", "trades", "candles", "orders", "postings"]
+
+
+class Message(TypedDict, total=False):
+    """The changes from `after` to `seq`. Without `after` it is a snapshot, which replaces the book or the open orders."""
+
+    channel: Required[Channel]
+    seq: Required[int]
+    after: int
+    more: bool
+    symbol: str
+    bids: list[list[Decimal]]
+    asks: list[list[Decimal]]
+    ticker: Ticker
+    phases: list[dict[str, Any]]
+    trades: list[Trade]
+    candles: list[Bar]
+    orders: list[Order]
+    executions: list[Fill]
+    postings: list[PostingView]

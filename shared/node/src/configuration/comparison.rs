@@ -1,4 +1,7 @@
 //! Compares the configuration with what the log defines: contradictions, differences and new entries.
+//!
+//! A sequencer runs this comparison whenever it takes the lead, and nothing is sequenced meanwhile. So each
+//! entry is looked up in an index: searching the log's entries for each one would stall a large market.
 
 use super::{AccountEntry, Configuration, CurrencyEntry, Definitions, SessionEntry};
 use crate::FoundingCommand;
@@ -120,6 +123,7 @@ impl Configuration {
     }
 
     fn compare_currencies(&self, log: &Definitions, found: &mut Comparison) {
+        let by_code = lowest_ids(&log.currencies, |(code, _)| *code);
         for entry in &self.currencies {
             let (id, name) = (entry.id, format!("[[currency]] \"{}\"", entry.code));
             let contradiction = |what: String, remedy: String| Contradiction {
@@ -128,10 +132,10 @@ impl Configuration {
                 what,
                 remedy,
             };
-            let elsewhere = log.currencies.iter().find(|(_, (code, _))| *code == entry.code);
+            let elsewhere = by_code.get(&entry.code);
             let new = "A currency never changes: restore this value, and give a new currency an id and a code of its own";
             match (log.currencies.get(&id), elsewhere) {
-                (_, Some((other, _))) if *other != id => found.contradictions.push(contradiction(
+                (_, Some(other)) if *other != id => found.contradictions.push(contradiction(
                     format!("id = {id}, but in the log it is currency {other}"),
                     format!("Write id = {other}"),
                 )),
@@ -155,6 +159,7 @@ impl Configuration {
     }
 
     fn compare_participants(&self, log: &Definitions, found: &mut Comparison) {
+        let by_name = lowest_ids(&log.participants, |name| *name);
         for entry in &self.participants {
             let (id, name) = (entry.id, format!("[[participant]] \"{}\"", entry.name));
             let contradiction = |what: String, remedy: String| Contradiction {
@@ -163,9 +168,9 @@ impl Configuration {
                 what,
                 remedy,
             };
-            let elsewhere = log.participants.iter().find(|(_, known)| **known == Some(entry.name));
+            let elsewhere = by_name.get(&Some(entry.name));
             match (log.participants.get(&id), elsewhere) {
-                (None, Some((other, _))) | (Some(Some(_)), Some((other, _))) if *other != id => {
+                (None, Some(other)) | (Some(Some(_)), Some(other)) if *other != id => {
                     found.contradictions.push(contradiction(
                         format!("id = {id}, but in the log it is participant {other}"),
                         format!("Write id = {other}"),
@@ -193,6 +198,7 @@ impl Configuration {
             Some((code, _)) => code.to_string(),
             None => id.to_string(),
         };
+        let by_symbol = lowest_ids(&log.instruments, |known| known.symbol);
         for terms in &self.instruments {
             let (id, symbol) = (terms.instrument, terms.symbol);
             let name = format!("[[instrument]] \"{symbol}\"");
@@ -202,8 +208,7 @@ impl Configuration {
                 what,
                 remedy,
             };
-            let elsewhere = log.instruments.iter().find(|(_, known)| { known.symbol } == symbol);
-            if let Some((other, _)) = elsewhere.filter(|(other, _)| **other != id) {
+            if let Some(other) = by_symbol.get(&symbol).filter(|other| **other != id) {
                 found.contradictions.push(contradiction(
                     format!("id = {id}, but in the log it is instrument {other}"),
                     format!("Write id = {other}"),
@@ -387,6 +392,15 @@ impl Configuration {
             })
         })
     }
+}
+
+/// Indexes the log's entries by name. If several entries share a name, the lowest id stands for it.
+fn lowest_ids<I: Copy, E, N: Ord>(entries: &BTreeMap<I, E>, name: impl Fn(&E) -> N) -> BTreeMap<N, I> {
+    let mut ids = BTreeMap::new();
+    for (id, entry) in entries {
+        ids.entry(name(entry)).or_insert(*id);
+    }
+    ids
 }
 
 /// The addition for a session that has no participant in the log yet.

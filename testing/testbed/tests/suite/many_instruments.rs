@@ -1,7 +1,7 @@
 //! A new exchange with thousands of instruments comes up, also in a debug build.
 
-use crate::support::Cluster;
-use launcher::{LocalPlan, Shape};
+use crate::support::{Cluster, binaries};
+use launcher::{LocalCluster, LocalPlan, Shape};
 use std::fmt::Write as _;
 
 /// More than the default `rings.uncommitted` and `rings.reorder` have room for.
@@ -22,7 +22,13 @@ fn market() -> String {
 #[test]
 fn one_process_founds_them_all() {
     let plan = LocalPlan { more: market(), ..LocalPlan::of(Shape::Development) };
-    Cluster::start(&plan).stop();
+    let running = Cluster::start(&plan);
+    let configuration = running.cluster.configuration().clone();
+    let _files = running.stop_and_leave();
+    // The leader of the second epoch compares each instrument of the file with those in the log.
+    let mut cluster = LocalCluster::start(configuration, binaries()).unwrap();
+    cluster.wait_until_ready(&node::Shutdown::default()).unwrap();
+    cluster.stop().unwrap();
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub mod needs {
     pub const JQ: &str = "jq (apt-get install jq)";
     pub const POSTGRESQL: &str = "PostgreSQL (apt-get install postgresql)";
     pub const PYTHON: &str = "Python 3.11 or later (apt-get install python3)";
-    pub const QUICKFIX: &str = "QuickFIX (pip install quickfix; LOCKSTEP_PYTHON names another interpreter)";
+    pub const QUICKFIX: &str = "QuickFIX and a C++ compiler (apt-get install libquickfix-dev g++)";
     pub const ROOT: &str = "root, with namespaces and mounts (run the tests with sudo)";
     pub const SCHEMATHESIS: &str = "Schemathesis (pip install schemathesis)";
 }

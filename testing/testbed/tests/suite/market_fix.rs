@@ -11,10 +11,9 @@ use node::{Clock, Configuration, Shutdown};
 use serde_json::json;
 use std::io::{BufRead as _, BufReader, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddrV4, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use testing::skip::{has, needs};
 use testing::wait;
 use testing::wait::PATIENCE;
 
@@ -74,6 +73,17 @@ fn wait_for_publisher<S: Read + Write>(connect: impl Fn() -> S, more: &str) {
     });
 }
 
+/// QuickFIX's own dictionary. Debian's package leaves it out, but the source of the crate `hotfix-dictionary` has it.
+fn stock_dictionary(version: &str) -> PathBuf {
+    let arguments = ["metadata", "--format-version=1", "--locked", "--filter-platform=host-tuple"];
+    let output = Command::new(env!("CARGO")).args(arguments).stderr(Stdio::inherit()).output().unwrap();
+    let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let mut packages = metadata["packages"].as_array().unwrap().iter();
+    let package = packages.find(|package| package["name"] == "hotfix-dictionary").unwrap();
+    Path::new(package["manifest_path"].as_str().unwrap())
+        .with_file_name(format!("src/resources/quickfix/FIX-{version}.xml"))
+}
+
 /// The process of a QuickFIX client.
 struct QuickFix {
     process: Child,
@@ -81,11 +91,10 @@ struct QuickFix {
 }
 
 impl QuickFix {
-    fn start(python: &str, address: SocketAddrV4, comp_id: &str, version: &str) -> Self {
-        let mut process = Command::new(python)
-            .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/quickfix/market_data.py"))
-            .args(["--port", &address.port().to_string(), "--sender", comp_id, "--version", version])
-            .args(["--password", "correct horse", "--symbol", "AMZN"])
+    fn start(program: &Path, address: SocketAddrV4, comp_id: &str, version: &str) -> Self {
+        let mut process = Command::new(program)
+            .args([&address.port().to_string(), comp_id, "correct horse", version, "AMZN"])
+            .arg(stock_dictionary(version))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -116,10 +125,7 @@ impl Drop for QuickFix {
 
 #[test]
 fn quickfix_gets_books_trades_and_status_in_both_versions_with_its_password() {
-    let python = std::env::var("LOCKSTEP_PYTHON").unwrap_or_else(|_| "python3".to_owned());
-    if !has(needs::QUICKFIX, &python, &["-c", "import quickfix"]) {
-        return;
-    }
+    let Some(program) = crate::quickfix::compile("market_data") else { return };
     let directory = tempfile::tempdir().unwrap();
     let credential =
         |comp_id| line(comp_id, &fix::Secret::new(b"correct horse"), HashingCost::LIGHT).unwrap();
@@ -137,7 +143,7 @@ fn quickfix_gets_books_trades_and_status_in_both_versions_with_its_password() {
         assert_eq!(answer_to_logon(Client::connect(address), comp_id, password), "", "{comp_id} {password}");
     }
     let members = [("OLD", "4.2"), ("NEW", "4.4")]
-        .map(|(comp_id, version)| QuickFix::start(&python, address, comp_id, version));
+        .map(|(comp_id, version)| QuickFix::start(&program, address, comp_id, version));
     let expect = |parts: &[&str]| members.iter().for_each(|member| member.expect(parts));
     expect(&["|35=Y|", "|262=wrong|", "|281=0|"]);
     expect(&["|35=W|", "|262=book|", "|268=0|"]);

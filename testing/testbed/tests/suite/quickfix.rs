@@ -1,7 +1,5 @@
 //! A QuickFIX client, as brokers use it. Its gateways are killed, drained and stopped while it trades, and a trading day ends. It
 //! continues by itself, and knows the outcome of each of its orders.
-//!
-//! The test needs the Python package `quickfix`; `LOCKSTEP_PYTHON` names an interpreter with it, if `python3` does not have it.
 
 use crate::support;
 use crate::support::Cluster;
@@ -19,6 +17,21 @@ use wire::{Event, EventKind, SessionId};
 /// missing message.
 const LONGEST_SILENCE: f64 = 9.0;
 
+/// Compiles a program of `tests/quickfix`, or skips the test if QuickFIX is not installed.
+pub(crate) fn compile(name: &str) -> Option<tempfile::TempPath> {
+    // The headers of QuickFIX 1.15 use what C++17 has removed.
+    const STANDARD: &str = "-std=c++14";
+    if !has(needs::QUICKFIX, "c++", &[STANDARD, "-xc++", "-M", "-include", "quickfix/Application.h", "-"]) {
+        return None;
+    }
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/quickfix/{name}.cpp"));
+    let program = tempfile::NamedTempFile::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap().into_temp_path();
+    let mut compiler = Command::new("c++");
+    compiler.args([STANDARD, "-Wall", "-pthread", "-o"]).arg(&program).arg(source).arg("-lquickfix");
+    assert!(compiler.status().unwrap().success());
+    Some(program)
+}
+
 /// The client's process.
 struct Broker {
     process: Child,
@@ -27,15 +40,11 @@ struct Broker {
 }
 
 impl Broker {
-    fn start(python: &str, cluster: &Cluster, store: &Path) -> Self {
+    fn start(program: &Path, cluster: &Cluster, store: &Path) -> Self {
         let project = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let mut command = Command::new(python);
-        command.arg(project.join("tests/quickfix/client.py"));
-        for address in cluster.fix_addresses() {
-            command.args(["--port", &address.port().to_string()]);
-        }
-        command.args(["--sender", "BROKER", "--symbol", "AMZN", "--store"]).arg(store);
-        command.arg("--dictionary").arg(project.join("../../docs/broker-kit/FIX.4.4.xml"));
+        let mut command = Command::new(program);
+        command.args(["BROKER", "AMZN"]).arg(store).arg(project.join("../../docs/broker-kit/FIX.4.4.xml"));
+        command.args(cluster.fix_addresses().iter().map(|address| address.port().to_string()));
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         let commands = process.stdin.take().unwrap();
         let answers = BufReader::new(process.stdout.take().unwrap());
@@ -79,16 +88,13 @@ fn operator(cluster: &Cluster, words: &[&str]) {
 
 #[test]
 fn a_quickfix_client_trades_through_each_change_of_gateway_and_into_the_next_day() {
-    let python = std::env::var("LOCKSTEP_PYTHON").unwrap_or_else(|_| "python3".to_owned());
-    if !has(needs::QUICKFIX, &python, &["-c", "import quickfix"]) {
-        return;
-    }
+    let Some(program) = compile("broker") else { return };
     let more = "[[session]]\nid = 50\ncomp_id = \"BROKER\"\nreset = \"daily\"\n".to_owned();
     let mut running = Cluster::start(&LocalPlan { gateways: 2, more, ..LocalPlan::default() });
     let gateways: Vec<_> =
         running.cluster.configuration().nodes.iter().filter(|node| node.fix.is_some()).cloned().collect();
     let store = tempfile::tempdir().unwrap();
-    let mut broker = Broker::start(&python, &running, store.path());
+    let mut broker = Broker::start(&program, &running, store.path());
     broker.run("flow 100");
     broker.run("answers 100");
 
@@ -149,14 +155,11 @@ fn logged_fills(cluster: &Cluster) -> Vec<u64> {
 
 #[test]
 fn quickfix_has_every_fill_of_the_log_after_a_stall_a_killed_gateway_refused_logons_and_a_new_day() {
-    let python = std::env::var("LOCKSTEP_PYTHON").unwrap_or_else(|_| "python3".to_owned());
-    if !has(needs::QUICKFIX, &python, &["-c", "import quickfix"]) {
-        return;
-    }
+    let Some(program) = compile("broker") else { return };
     let more = "[[session]]\nid = 50\ncomp_id = \"BROKER\"\nparticipant = 1\nreset = \"daily\"\n".to_owned();
     let mut running = Cluster::start(&LocalPlan { gateways: 2, sessions: 3, more, ..LocalPlan::default() });
     let store = tempfile::tempdir().unwrap();
-    let mut broker = Broker::start(&python, &running, store.path());
+    let mut broker = Broker::start(&program, &running, store.path());
     let mut total = 0;
     // One order makes this many fills while the broker does not read.
     let mut sweep = |broker: &mut Broker, running: &Cluster, fills: usize| {
@@ -179,7 +182,7 @@ fn quickfix_has_every_fill_of_the_log_after_a_stall_a_killed_gateway_refused_log
     operator(&running, &["drain", "gateway-2"]);
     running.cluster.kill("gateway-1").unwrap();
     let refused = broker.run("attempts 4");
-    assert_eq!(refused["logouts"].as_array().unwrap().len(), 0, "{}", refused["logouts"]);
+    assert_eq!(refused["refusals"], 0, "a Logout would hide a report from QuickFIX");
     operator(&running, &["return", "gateway-2"]);
     check(&mut broker, &running, "a gateway was killed, and the other one refused Logons");
 

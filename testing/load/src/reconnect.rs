@@ -39,21 +39,42 @@ struct Reconnect {
     is_connecting: bool,
 }
 
+/// A gateway closes the connection alike when it is still starting and when the password is wrong, and by default
+/// five wrong passwords lock a client out. So the default logon timeout of ten seconds has only three more rounds
+/// through the gateways.
+fn pause_before_first_logon(plan: &Plan, attempts: usize) -> Nanos {
+    let seconds = match attempts / plan.gateways.len() {
+        _ if !attempts.is_multiple_of(plan.gateways.len()) => return RETRY,
+        1 => 1,
+        2 => 7,
+        _ => 2,
+    };
+    Nanos(seconds * Nanos::SECOND.0).min(plan.logon_timeout)
+}
+
 /// The interruptions of all sessions.
 #[derive(Debug)]
 pub(super) struct Reconnects {
     sessions: Vec<Option<Reconnect>>,
     interruptions: Vec<Interruption>,
     has_new_socket: bool,
+    /// Whether all sessions have been logged on once, which shows that their passwords are right.
+    has_logged_on: bool,
 }
 
 impl Reconnects {
     pub(super) fn new(sessions: usize) -> Self {
-        Self { sessions: vec![None; sessions], interruptions: Vec::new(), has_new_socket: false }
+        Self {
+            sessions: vec![None; sessions],
+            interruptions: Vec::new(),
+            has_new_socket: false,
+            has_logged_on: false,
+        }
     }
 
     /// All sessions are logged on for the first time: earlier failures were no interruption of the run.
     pub(super) fn reset(&mut self) {
+        self.has_logged_on = true;
         self.sessions.fill(None);
         self.interruptions.clear();
     }
@@ -93,7 +114,12 @@ impl Reconnects {
             }
             if reconnect.is_connecting && session.is_closed() {
                 reconnect.is_connecting = false;
-                reconnect.due = clock.now().saturating_add(RETRY);
+                let pause = if self.has_logged_on {
+                    RETRY
+                } else {
+                    pause_before_first_logon(plan, reconnect.attempts)
+                };
+                reconnect.due = clock.now().saturating_add(pause);
             }
             if reconnect.is_connecting || clock.now() < reconnect.due {
                 continue;

@@ -48,7 +48,11 @@ fn clients_log_on_with_their_passwords_and_a_changed_password_is_valid_without_a
         loggers: 1,
         supervisors: 1,
         sessions: 2,
-        more: format!("[fix]\ncredentials = \"{}\"", secrets.display()),
+        // Two runs with a wrong password must stay below this limit, however long they take.
+        more: format!(
+            "[fix]\nfailed_logons = 9\nfailed_logon_wait = \"10min\"\ncredentials = \"{}\"",
+            secrets.display()
+        ),
         ..LocalPlan::default()
     };
     let cluster = Cluster::start(&plan);

@@ -22,6 +22,8 @@
 //! | `leadership` | the current leader and lease, and who should lead |
 //! | `membership` | bootstraps a new log, and changes its voters |
 //! | `lineage` | distinguishes a restored cluster's log from earlier ones |
+//! | `rejoin` | keeps a supervisor with a new store from voting until it has caught up |
+//! | `agreement` | compares the applied records with those of the other supervisors |
 //! | `types` | openraft's types for this log: a record is opaque bytes |
 //! | `disk` | the redb file: identity, tables, corruption checks |
 //! | `store` | openraft's log and vote in that file |
@@ -37,13 +39,8 @@
 //! openraft's log is compacted after every snapshot ([`RaftLogConfig::snapshot_after`]). A snapshot stores
 //! only an index. Its records are read from the file on demand, when a supervisor has fallen behind the
 //! compacted log. A snapshot can hold 256 MiB, which is millions of records.
-//!
-//! # A lost store
-//!
-//! A supervisor that has lost its file receives the records from the others again. However, it no longer
-//! knows what it voted for or acknowledged. It therefore counts as failed until it has caught up, and no
-//! second supervisor may fail in the meantime. Never delete the stores of a majority.
 
+mod agreement;
 mod client;
 mod config;
 mod connection;
@@ -52,6 +49,7 @@ mod leadership;
 mod lineage;
 mod log;
 mod membership;
+mod rejoin;
 mod runtime;
 mod server;
 mod state_machine;

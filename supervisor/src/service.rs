@@ -6,16 +6,17 @@ use crate::tcp_probe::TcpProbe;
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
 use ::node::{Duty, Idle, Service, Started, StatusPublisher, StreamPosition};
 use anyhow::Context;
-use backup::{Lineage, Schedule};
+use backup::{Lineage, Schedule, Waiver};
 use bus::Multicast;
 use cluster::{ControlRecord, Role};
 use mio::Waker;
 use secrets::LiveOperators;
+use std::collections::BTreeMap;
 use std::os::fd::RawFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use wire::Nanos;
+use wire::{Nanos, NodeId};
 
 /// The ratio of the longest election timeout to the shortest one.
 const ELECTION_SPREAD: u32 = 2;
@@ -50,6 +51,8 @@ struct SupervisorService {
     _tcp_probe: TcpProbe,
     backups: Option<Schedule>,
     operators: LiveOperators,
+    /// The names of all supervisors, for messages.
+    names: BTreeMap<NodeId, String>,
     /// The last reported problem.
     problem: Option<String>,
     /// Set by the Raft thread or an exit watcher when it has new input for the duty cycle.
@@ -139,15 +142,40 @@ impl SupervisorService {
             _tcp_probe,
             backups,
             operators: LiveOperators::watch(configuration)?,
+            names: configuration
+                .nodes_of(Role::Supervisor)
+                .map(|peer| (peer.id, peer.name.clone()))
+                .collect(),
             problem: None,
             has_news,
             due: Nanos(0),
         })
     }
 
+    fn problem_of_log(&self) -> Option<String> {
+        let log = self.node.log();
+        let names = |peers: Vec<NodeId>| {
+            let name = |id: &NodeId| self.names.get(id).cloned().unwrap_or_else(|| format!("node {id}"));
+            (!peers.is_empty()).then(|| peers.iter().map(name).collect::<Vec<_>>().join(", "))
+        };
+        if let Some(awaited) = names(log.awaited_peers()) {
+            let waits = Waiver::PROBLEM;
+            return Some(format!(
+                "{waits}: it must first hear from {awaited}. If that data is gone for good, run `lockstep recover` on this host"
+            ));
+        }
+        if let Some(differing) = names(log.differing_peers()) {
+            return Some(format!(
+                "this supervisor has applied other decisions than {differing}. Stop the supervisor that differs from the leading one, \
+                 move its folder `control` away, and start it again"
+            ));
+        }
+        log.is_shut_out().then(|| SHUT_OUT.to_owned())
+    }
+
     fn report_problem(&mut self) {
-        let is_shut_out = self.node.log().is_shut_out();
-        let problem = is_shut_out.then_some(SHUT_OUT).or(self.node.problem());
+        let of_log = self.problem_of_log();
+        let problem = of_log.as_deref().or(self.node.problem());
         if problem != self.problem.as_deref() {
             problem.inspect(|problem| tracing::error!("{problem}"));
             self.problem = problem.map(str::to_owned);

@@ -1,6 +1,8 @@
 //! `lockstep recover`: shows which logs are left without a majority of the loggers and what may be lost, and sends the operator's
 //! decision.
 
+mod supervisors;
+
 use crate::operator::{self, ClusterArgs, Identity, InstructionClient};
 use anyhow::{Context, bail, ensure};
 use archive::HistoryClient;
@@ -303,6 +305,9 @@ pub fn recover(schema: &'static dyn Schema, args: &RecoverArgs) -> anyhow::Resul
             && at.since(*since) >= STABLE_TIME
         {
             break short.clone();
+        }
+        if now >= until && !supervisors::waiting(&state.monitor).is_empty() {
+            return supervisors::recover(&state.monitor, args.identity().as_ref(), &mut out);
         }
         if now >= until {
             return report_no_recovery(&state, *patience, &mut out);

@@ -10,7 +10,7 @@
 //! | `take` | one run, which makes or continues a backup |
 //! | `schedule` | the runs of a cluster with `[backup]` |
 //! | `download` | a local copy of a backup in a bucket |
-//! | `lineage` | what a restore leaves for the supervisors |
+//! | `lineage`, `waiver` | what a restore or a recovery leaves for the supervisors |
 //!
 //! # Invariants
 //!
@@ -28,6 +28,7 @@ mod place;
 mod schedule;
 mod segments;
 mod take;
+mod waiver;
 
 pub use download::Download;
 pub use lineage::Lineage;
@@ -35,6 +36,7 @@ pub use place::is_url;
 pub use schedule::Schedule;
 pub use segments::Extent;
 pub use take::{Taken, take};
+pub use waiver::Waiver;
 
 /// The folder of the log, in a backup as in a logger's directory.
 pub const LOG: &str = "log";

@@ -265,7 +265,8 @@ impl StatusBoard {
 
     /// What keeps a node from its work though it runs: the problems that it reports, and those that are
     /// visible from here.
-    fn problems(&self, node: NodeId) -> Vec<String> {
+    #[must_use]
+    pub fn problems(&self, node: NodeId) -> Vec<String> {
         let supplement = self.supplement(node);
         let mut problems = supplement.map_or_else(Vec::new, |supplement| supplement.problems.clone());
         let duplicate = self.nodes.get(&node).and_then(|known| known.duplicate);

@@ -1,8 +1,10 @@
 //! Sends Raft's requests to the other supervisors, on connections that are opened when they are needed.
 
+use super::agreement::Digest;
 use super::config::RaftLogConfig;
 use super::connection::{Connection, Hello, PROTOCOL, Refusal, Reply, Request, encode_frame};
 use super::lineage::{OwnLineage, PeerLog};
+use super::rejoin::Standing;
 use super::types::Types;
 use openraft::EmptyNode;
 use openraft::error::{InstallSnapshotError, RPCError, RaftError, RemoteError, Timeout, Unreachable};
@@ -148,10 +150,42 @@ impl Client {
     /// Asks for the peer's lineage and whether its log is empty. Returns `None` if it does not respond, as is
     /// the case with older releases.
     pub(super) async fn log(&mut self) -> Option<PeerLog> {
-        match timeout(self.peers.limit, self.exchange(&Request::Lineage(self.peers.lineage.get()))).await {
-            Ok(Ok(Reply::Lineage(log))) => Some(log),
+        match self.ask(&Request::Lineage(self.peers.lineage.get())).await? {
+            Reply::Lineage(log) => Some(log),
             _ => None,
         }
+    }
+
+    /// Asks for the peer's vote and the end of its log. A peer of an older release reveals both in its response
+    /// to a vote request.
+    pub(super) async fn standing(&mut self) -> Option<Standing> {
+        match timeout(self.peers.limit, self.exchange(&Request::Standing)).await.ok()? {
+            Ok(Reply::Standing(standing)) => return Some(standing),
+            Err(CallError::Io(_)) => {}
+            _ => return None,
+        }
+        // The failure has closed the connection. The next one declares this lineage, and a peer with another
+        // one would refuse the request.
+        let lineage = self.peers.lineage.get();
+        match self.ask(&Request::Vote(Standing::probe())).await? {
+            Reply::Vote(Ok(VoteResponse { vote, last_log_id: last, .. })) => {
+                Some(Standing { lineage, vote, last, ..Standing::default() })
+            }
+            _ => None,
+        }
+    }
+
+    /// Asks for the digest of the peer's first `count` applied records.
+    pub(super) async fn digest(&mut self, count: usize) -> Option<Digest> {
+        match self.ask(&Request::Digest(count)).await? {
+            Reply::Digest(digest) => Some(digest),
+            _ => None,
+        }
+    }
+
+    /// Sends a request without logging a failure, since a peer of an older release may not know the request.
+    async fn ask(&mut self, request: &Request) -> Option<Reply> {
+        timeout(self.peers.limit, self.exchange(request)).await.ok()?.ok()
     }
 
     /// Asks the peer to take over as Raft leader. Returns whether it started an election.

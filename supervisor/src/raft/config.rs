@@ -83,6 +83,8 @@ impl RaftLogConfig {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let config = openraft::Config {
             cluster_name: format!("{:016x}", self.cluster),
+            // `control_candidacy` enables elections once this supervisor may stand.
+            enable_elect: false,
             heartbeat_interval: millis(heartbeat),
             election_timeout_min: millis(election_min),
             election_timeout_max: millis(election_max),
@@ -123,8 +125,8 @@ pub enum RaftLogError {
     },
     /// The file of the store is damaged.
     #[error(
-        "{path} is damaged ({reason}). Move it away and start again: the other supervisors fill it, provided that a majority of all \
-         supervisors is in good health. Never do so for a second one before the first has caught up",
+        "{path} is damaged ({reason}). Move it away and start again: the other supervisors fill it, provided that they \
+         run. Never do so for a second one before the first has caught up",
         path = path.display()
     )]
     Damaged {

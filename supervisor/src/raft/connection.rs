@@ -2,7 +2,9 @@
 //!
 //! A message is sent as a frame: its length (u32, little endian), then the encoded message.
 
+use super::agreement::Digest;
 use super::lineage::{Lineage, PeerLog};
+use super::rejoin::Standing;
 use super::state_machine::MAX_SNAPSHOT_LEN;
 use super::types::Types;
 use cluster::control::{MAX_CONTROL_LEN, decode_within, encode_within};
@@ -76,6 +78,10 @@ pub(super) enum Request {
     /// Sent by a leader that is cut off from a majority of the loggers. The receiver starts an election if it
     /// can reach a majority itself.
     TakeLead,
+    /// Sent by a supervisor with a new store. Releases up to 0.3 close the connection at this request.
+    Standing,
+    /// Asks for the digest of this many applied records. Releases up to 0.3 close the connection.
+    Digest(usize),
 }
 
 /// The response to a request. `Refused` closes the connection.
@@ -88,6 +94,8 @@ pub(super) enum Reply {
     IsEmpty(bool),
     Lineage(PeerLog),
     TakeLead(bool),
+    Standing(Standing),
+    Digest(Digest),
 }
 
 /// One end of a connection. It must be dropped after an error and after an interrupted read or write.

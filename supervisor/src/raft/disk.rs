@@ -31,6 +31,8 @@ pub(super) mod meta {
     pub(in super::super) const LAST_APPLIED: &str = "last applied";
     pub(in super::super) const MEMBERSHIP: &str = "membership";
     pub(in super::super) const SNAPSHOT: &str = "snapshot";
+    /// Present from the creation of the store until the supervisor has joined the others.
+    pub(in super::super) const IS_NEW: &str = "is new";
     pub(super) const FORMAT: &str = "format";
     pub(super) const CLUSTER: &str = "cluster";
     pub(super) const NODE: &str = "node";
@@ -176,6 +178,7 @@ fn create(directory: &Path, path: &Path, cluster: u64, node: u64) -> Result<(), 
         table.insert(meta::FORMAT, to_row(&u64::from(FORMAT))?.as_slice())?;
         table.insert(meta::CLUSTER, to_row(&cluster)?.as_slice())?;
         table.insert(meta::NODE, to_row(&node)?.as_slice())?;
+        table.insert(meta::IS_NEW, to_row(&true)?.as_slice())?;
         drop(table);
         Ok(transaction.commit()?)
     };

@@ -1,9 +1,11 @@
 //! Mirrors the Raft leader and this supervisor's lease from openraft's metrics, so that the duty cycle can
 //! read them without blocking. Also steers elections away from supervisors that would make poor leaders.
 
+use super::agreement::Agreement;
 use super::client::{Client, Peers};
 use super::config::Timing;
 use super::log::Wake;
+use super::rejoin::Stage;
 use super::types::Raft;
 use cluster::Hearing;
 use node::Clock;
@@ -12,11 +14,16 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::sync::watch;
 use wire::NodeId;
 
 /// The leadership state shared between Raft's tasks and the duty cycle.
 pub(super) struct LeadershipView {
     clock: Clock,
+    pub(super) stage: watch::Sender<Stage>,
+    /// The silent voters that keep this supervisor from joining.
+    awaited: Mutex<BTreeSet<u64>>,
+    agreement: Mutex<Agreement>,
     term: AtomicU64,
     /// The Raft leader's node id, or 0 if it is unknown.
     leader: AtomicU64,
@@ -44,9 +51,12 @@ pub(super) struct LeadershipView {
 }
 
 impl LeadershipView {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(stage: Stage) -> Self {
         Self {
             clock: Clock::start(),
+            stage: watch::Sender::new(stage),
+            awaited: Mutex::default(),
+            agreement: Mutex::default(),
             term: AtomicU64::new(0),
             leader: AtomicU64::new(0),
             lease_until: AtomicU64::new(0),
@@ -83,7 +93,19 @@ impl LeadershipView {
     }
 
     pub(super) fn is_voter(&self) -> bool {
-        self.is_voter.load(Ordering::Acquire)
+        self.is_voter.load(Ordering::Acquire) && self.has_joined()
+    }
+
+    pub(super) fn has_joined(&self) -> bool {
+        *self.stage.borrow() == Stage::Joined
+    }
+
+    pub(super) fn awaited(&self) -> MutexGuard<'_, BTreeSet<u64>> {
+        self.awaited.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn agreement(&self) -> MutexGuard<'_, Agreement> {
+        self.agreement.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn failure(&self) -> Option<String> {
@@ -159,7 +181,7 @@ pub(super) async fn control_candidacy(raft: Raft, view: Arc<LeadershipView>, tim
             Hearing::Minority if view.has_met_leader() => 2,
             _ => u32::from(view.defers_candidacy.load(Ordering::Acquire)),
         };
-        raft.runtime_config().elect(Duration::from_nanos(silence) >= turns * deferral);
+        raft.runtime_config().elect(view.has_joined() && Duration::from_nanos(silence) >= turns * deferral);
         tokio::time::sleep(timing.heartbeat).await;
     }
 }

@@ -5,6 +5,7 @@ use super::config::{RaftLogConfig, RaftLogError};
 use super::disk::Disk;
 use super::leadership::LeadershipView;
 use super::lineage::{Lineage, OwnLineage};
+use super::rejoin::{self, Stage};
 use super::runtime::{OpenedLog, QUEUE_LEN, STOP_LIMIT, ThreadPorts, run};
 use super::types::Payload;
 use cluster::Hearing;
@@ -68,13 +69,18 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
         let listener = TcpListener::bind(address).map_err(listen)?;
         listener.set_nonblocking(true).map_err(listen)?;
         let disk = Disk::open(&config.directory, config.cluster, u64::from(config.node.0))?;
+        let (lineage, path) = (OwnLineage::read(&config.directory)?, config.directory.clone());
+        let stage = Stage::stored(&disk)
+            .map_err(|error| RaftLogError::Damaged { path: path.clone(), reason: error.to_string() })?;
+        let is_restored = rejoin::prepare(&path, &stage, lineage.get())
+            .map_err(|source| RaftLogError::Io { path, source })?;
 
         let (applied_sender, applied) = mpsc::channel(QUEUE_LEN);
         let (proposals, proposals_receiver) = mpsc::channel(PROPOSALS_LEN);
         let (stop, stopped) = oneshot::channel();
         let (started_sender, started) = std_mpsc::channel();
         let (end_guard, ended) = std_mpsc::channel();
-        let view = Arc::new(LeadershipView::new());
+        let view = Arc::new(LeadershipView::new(stage));
         let refused = Arc::new(AtomicU64::new(0));
         let ports = ThreadPorts {
             applied: applied_sender,
@@ -85,8 +91,8 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
             refused: Arc::clone(&refused),
             wake,
         };
-        let peers = Arc::new(Peers::new(&config, OwnLineage::read(&config.directory)?));
-        let opened = OpenedLog { config, raft, peers: Arc::clone(&peers), disk, listener };
+        let peers = Arc::new(Peers::new(&config, lineage));
+        let opened = OpenedLog { config, raft, peers: Arc::clone(&peers), disk, listener, is_restored };
         let handle = std::thread::Builder::new().name("raft".into()).spawn(move || {
             run(opened, ports);
             drop(end_guard);
@@ -175,6 +181,18 @@ impl<R> RaftLog<R> {
     #[must_use]
     pub fn is_shut_out(&self) -> bool {
         !self.view.has_met_leader() && self.peers.has_met_other_lineage.load(Ordering::Relaxed)
+    }
+
+    /// The silent supervisors that this one, which has a new store, must hear from before it can vote.
+    #[must_use]
+    pub fn awaited_peers(&self) -> Vec<NodeId> {
+        self.view.awaited().iter().filter_map(|id| u16::try_from(*id).ok()).map(NodeId).collect()
+    }
+
+    /// The voters that have applied other records than this supervisor.
+    #[must_use]
+    pub fn differing_peers(&self) -> Vec<NodeId> {
+        self.view.agreement().differing.iter().copied().collect()
     }
 
     /// Whether this supervisor votes, and no change of the voters is under way.

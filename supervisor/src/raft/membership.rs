@@ -5,6 +5,7 @@ use super::client::{Client, Peers};
 use super::config::Timing;
 use super::leadership::LeadershipView;
 use super::lineage;
+use super::rejoin::Stage;
 use super::types::Raft;
 use openraft::{ChangeMembers, EmptyNode, RaftMetrics, ServerState};
 use std::collections::BTreeSet;
@@ -23,7 +24,7 @@ pub(super) async fn is_empty(raft: &Raft) -> bool {
 ///
 /// A majority is not enough: supervisors newly added to a running cluster could form one, and would start a
 /// second log. After a restore a majority does suffice, because the lineage fences out every other log.
-pub(super) async fn found(raft: Raft, peers: Arc<Peers>, timing: Timing) {
+pub(super) async fn found(raft: Raft, peers: Arc<Peers>, view: Arc<LeadershipView>, timing: Timing) {
     let others = peers.ids().filter(|id| *id != peers.node);
     let mut others: Vec<_> = others.map(|id| Client::new(Arc::clone(&peers), id)).collect();
     let mut has_logged = false;
@@ -49,16 +50,19 @@ pub(super) async fn found(raft: Raft, peers: Arc<Peers>, timing: Timing) {
                 all_are_empty
             }
         };
-        if may_begin {
+        if may_begin && view.has_joined() {
             // Ignore the error. Initialisation fails if this supervisor has voted in the meantime, which
             // means that another one has bootstrapped the log.
             let _ = raft.initialize(peers.ids().collect::<BTreeSet<_>>()).await;
-        } else if !std::mem::replace(&mut has_logged, true) {
+        } else if !may_begin && !std::mem::replace(&mut has_logged, true) {
             tracing::info!(
                 "this supervisor has no log yet: it gets that of the others, or begins one when all of them run without one, or a majority after a restore"
             );
         }
-        tokio::time::sleep(timing.heartbeat).await;
+        let mut stage = view.stage.subscribe();
+        let has_joined = view.has_joined();
+        let joins = stage.wait_for(|stage| !has_joined && *stage == Stage::Joined);
+        drop(tokio::time::timeout(timing.heartbeat, joins).await);
     }
 }
 

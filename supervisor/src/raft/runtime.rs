@@ -6,11 +6,12 @@ use super::config::{RaftLogConfig, RaftLogError};
 use super::disk::{APPLIED, Disk, DiskError, META, from_row, meta};
 use super::leadership::{self, LeadershipView};
 use super::log::{Applied, Wake};
-use super::membership;
+use super::rejoin::Rejoin;
 use super::server::Server;
 use super::state_machine::StateMachine;
 use super::store::LogStore;
 use super::types::{LogId, Payload, Raft};
+use super::{agreement, membership};
 use cluster::control::decode;
 use serde::de::DeserializeOwned;
 use std::sync::atomic::AtomicU64;
@@ -45,6 +46,7 @@ pub(super) struct OpenedLog {
     pub(super) peers: Arc<Peers>,
     pub(super) disk: Disk,
     pub(super) listener: std::net::TcpListener,
+    pub(super) is_restored: bool,
 }
 
 /// The main function of the thread. When it returns, all tasks have ended and the store is closed.
@@ -66,7 +68,7 @@ pub(super) fn run<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
 }
 
 async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports: ThreadPorts<R>) {
-    let OpenedLog { config, raft: raft_config, peers, disk, listener } = opened;
+    let OpenedLog { config, raft: raft_config, peers, disk, listener, is_restored } = opened;
     let ThreadPorts { applied, mut proposals, mut stop, started, view, refused, wake } = ports;
     let lease = config.timing.election_min;
     let (applied_changed, more_applied) = watch::channel(());
@@ -83,7 +85,17 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
         Ok(running) => running,
         Err(reason) => return drop(started.send(Err(RaftLogError::Stopped(reason)))),
     };
-    tokio::spawn(membership::found(raft.clone(), Arc::clone(&peers), config.timing));
+    let rejoin = Rejoin {
+        raft: raft.clone(),
+        peers: Arc::clone(&peers),
+        view: Arc::clone(&view),
+        disk: disk.clone(),
+        directory: config.directory,
+        is_restored,
+    };
+    tokio::spawn(rejoin.run(config.timing));
+    tokio::spawn(agreement::compare(Arc::clone(&peers), Arc::clone(&view), config.timing));
+    tokio::spawn(membership::found(raft.clone(), Arc::clone(&peers), Arc::clone(&view), config.timing));
     tokio::spawn(membership::change_voters(
         raft.clone(),
         Arc::clone(&peers),
@@ -147,6 +159,7 @@ async fn deliver_applied<R: DeserializeOwned>(
                 }
             };
             next = index + 1;
+            view.agreement().push(index, &bytes);
             match queue.try_send(Applied { index, record }) {
                 Ok(()) => {}
                 Err(TrySendError::Closed(_)) => return,

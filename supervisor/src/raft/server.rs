@@ -5,11 +5,12 @@ use super::connection::{Connection, Hello, Refusal, Reply, Request};
 use super::leadership::LeadershipView;
 use super::lineage::{Lineage, PeerLog};
 use super::membership::is_empty;
+use super::rejoin::{Stage, Standing};
 use super::state_machine::MAX_SNAPSHOT_LEN;
 use super::types::Raft;
 use cluster::Hearing;
 use openraft::error::{InstallSnapshotError, RaftError, SnapshotMismatch};
-use openraft::raft::InstallSnapshotRequest;
+use openraft::raft::{InstallSnapshotRequest, VoteResponse};
 use seal::ChannelError;
 use std::fmt::Display;
 use std::io;
@@ -21,8 +22,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// The maximum number of connections. Each other supervisor needs up to three: for entries, snapshots and
-/// votes.
+/// The maximum number of connections. Each other supervisor needs up to four: for entries, snapshots, votes
+/// and digests.
 const MAX_CONNECTIONS: usize = 64;
 /// The time limit for the hello of a new connection.
 const HELLO_LIMIT: Duration = Duration::from_secs(2);
@@ -85,13 +86,22 @@ impl Server {
             if let Request::Lineage(theirs) = request {
                 lineage = theirs;
             }
-            if !matches!(request, Request::IsEmpty | Request::Lineage(_)) && !self.shares(lineage).await {
+            let is_inquiry = matches!(request, Request::IsEmpty | Request::Lineage(_) | Request::Standing);
+            if !is_inquiry && !self.shares(lineage).await {
                 self.refuse(from, &Refusal::Lineage);
                 self.peers.has_met_other_lineage.store(true, Ordering::Relaxed);
                 return timeout(IDLE_LIMIT, connection.send_message(&Reply::Refused(Refusal::Lineage)))
                     .await?;
             }
-            let reply = self.answer(request).await;
+            if !is_inquiry {
+                // Waiting spares a new cluster an election timeout if a candidate is just ahead of the survey.
+                let mut stage = self.view.stage.subscribe();
+                timeout(self.peers.limit, stage.wait_for(Stage::accepts_entries))
+                    .await?
+                    .map(drop)
+                    .map_err(io::Error::other)?;
+            }
+            let Some(reply) = self.answer(request).await else { return Ok(()) };
             timeout(IDLE_LIMIT, connection.send_message(&reply)).await??;
         }
     }
@@ -118,8 +128,9 @@ impl Server {
         }
     }
 
-    async fn answer(&self, request: Request) -> Reply {
-        match request {
+    /// Returns `None` if Raft has stopped.
+    async fn answer(&self, request: Request) -> Option<Reply> {
+        Some(match request {
             Request::Append(request) => {
                 self.view.handle_append();
                 Reply::Append(self.raft.append_entries(request).await)
@@ -135,14 +146,22 @@ impl Server {
             }
             Request::TakeLead => {
                 let hears = self.view.hearing() == Hearing::Majority;
-                Reply::TakeLead(hears && self.raft.trigger().elect().await.is_ok())
+                Reply::TakeLead(hears && self.view.has_joined() && self.raft.trigger().elect().await.is_ok())
             }
-            Request::Vote(request) => Reply::Vote(self.raft.vote(request).await),
+            Request::Standing => Reply::Standing(Standing::own(&self.raft, &self.peers, &self.view).await?),
+            Request::Digest(count) => Reply::Digest(self.view.agreement().digest(count)),
+            Request::Vote(request) if self.view.stage.borrow().may_vote_for(request.last_log_id) => {
+                Reply::Vote(self.raft.vote(request).await)
+            }
+            Request::Vote(_) => {
+                let response = self.raft.vote(Standing::probe()).await;
+                Reply::Vote(response.map(|response| VoteResponse { vote_granted: false, ..response }))
+            }
             Request::Install(request) => Reply::Install(match beyond_limit(&request) {
                 Some(error) => Err(RaftError::APIError(error)),
                 None => self.raft.install_snapshot(request).await,
             }),
-        }
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test that panics has failed")]
 
 mod control_log;
+mod lost_stores;
 mod membership;
 mod network;
 mod store;

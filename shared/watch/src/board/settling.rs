@@ -70,6 +70,16 @@ impl Settling {
         for node in &board.configuration.nodes {
             let lacks = match fresh.get(&node.id) {
                 None => Some("has not reported since".to_owned()),
+                Some((status, _))
+                    if node.role == Role::Supervisor
+                        && status.epoch < leader.epoch
+                        && status.unready().is_none() =>
+                {
+                    Some(format!(
+                        "has applied the decisions up to epoch {} of {}",
+                        status.epoch, leader.epoch
+                    ))
+                }
                 Some((status, _)) => {
                     self.lacks(status, board.configuration.keeps_events(node), node.role, target)
                 }

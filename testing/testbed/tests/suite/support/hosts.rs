@@ -121,6 +121,14 @@ impl Hosts {
         assert!(self.processes.insert(host, process).is_none(), "host {host} runs");
     }
 
+    /// Starts a web node on the host with its number. [`Hosts::stop_all`] stops it.
+    pub(crate) fn start_web(&mut self, web: usize) {
+        let log = File::options().create(true).append(true).open(self.path(&format!("log-{web}"))).unwrap();
+        let process =
+            self.command(web).args(["node", "--node", &format!("web-{web}")]).stderr(log).spawn().unwrap();
+        assert!(self.processes.insert(self.count + web, process).is_none(), "web-{web} runs");
+    }
+
     /// Starts all that do not run, and waits until the cluster has settled.
     pub(crate) fn start_all(&mut self) {
         let stopped: Vec<_> = (1..=self.count).filter(|host| !self.processes.contains_key(host)).collect();

@@ -1,0 +1,45 @@
+//! What `lockstep recover` leaves in the directory of a supervisor that waits for a peer that is gone for good.
+//!
+//! The waiver is a file instead of an instruction, because instructions need a leading supervisor.
+
+use std::io;
+use std::path::Path;
+
+const FILE: &str = "accepted-loss";
+
+/// An operator's permission for a supervisor with a new store to vote after hearing from a bare majority.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Waiver {
+    /// Who accepted the loss, and why.
+    pub reason: String,
+}
+
+impl Waiver {
+    /// The beginning of the problem that a supervisor reports while it waits for its peers.
+    pub const PROBLEM: &str = "this supervisor has a new store and does not vote yet";
+
+    /// Stores the waiver in the directory of a control log.
+    ///
+    /// # Errors
+    /// The directory does not exist, or cannot be written.
+    pub fn write(&self, directory: &Path) -> io::Result<()> {
+        std::fs::write(directory.join(FILE), &self.reason)
+    }
+
+    /// The waiver in the directory of a control log, if there is one.
+    #[must_use]
+    pub fn read(directory: &Path) -> Option<Self> {
+        std::fs::read_to_string(directory.join(FILE)).ok().map(|reason| Self { reason })
+    }
+
+    /// Removes the waiver, so that it cannot apply to a later loss.
+    ///
+    /// # Errors
+    /// The directory cannot be written.
+    pub fn remove(directory: &Path) -> io::Result<()> {
+        match std::fs::remove_file(directory.join(FILE)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            result => result,
+        }
+    }
+}

@@ -45,6 +45,11 @@ pub(super) async fn perform<A: Action>(
     let (action, act) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
     let (command, secret) = {
         let state = admin.app.state();
+        // A new exchange announces its rules right after the start of its first epoch.
+        if state.place.outbound.0 <= 1 {
+            let then = "the exchange is being founded; try again";
+            return Err(Problem::not_current(&admin.app.progress, admin.app.clock.now(), then));
+        }
         if !state.has_rules_6() {
             let detail =
                 "the administration API needs rules 6: upgrade all nodes, then run `lockstep rules 6`";

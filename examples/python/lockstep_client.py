@@ -21,7 +21,7 @@ class ApiError(Exception):
 
 
 CallReason: TypeAlias = 'Literal["volatilityInterruption", "randomEnd", "priceExtension", "marketOrderExtension"]'
-Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
+Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
 Format: TypeAlias = 'Literal["json", "csv"]'
 Lasting: TypeAlias = 'Literal["day", "goodTillCancel", "immediateOrCancel", "fillOrKill", "goodTillDate", "atTheOpen", "atTheClose"]'
 LinkOutcome: TypeAlias = 'Literal["done"] | dict[str, Any] | Literal["id_taken"] | Literal["finished"] | Literal["link_changed"]'
@@ -254,6 +254,8 @@ class CancelAllAfter(TypedDict):
 class CancelAllOf(TypedDict):
     """Which open orders are cancelled."""
 
+    # The name of this change: it is done once.
+    idempotencyKey: NotRequired[str | None]
     # Only those of this symbol.
     symbol: NotRequired[str | None]
 
@@ -1040,6 +1042,9 @@ class PostSentOf(TypedDict):
 class Postings(TypedDict):
     """Changes of balances."""
 
+    # Pass it with a later `after`, to be told if a restore has undone these postings. Absent in the history of
+    # one account.
+    history: NotRequired[str | None]
     # The cluster where the account is now, if it has moved. Its later changes are there.
     moved_to: NotRequired[str | None]
     # Where the next page begins; absent on the last one.
@@ -1551,9 +1556,9 @@ class Client:
         """Executes steps of transfers between clusters, and of repairs. Needs rules 6."""
         return self._call("POST", "/v1/wallet/links/steps", body=body)
 
-    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: str | None = None, consistent: bool | None = None) -> Postings:
+    def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: str | None = None, consistent: bool | None = None, history: str | None = None) -> Postings:
         """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
-        return self._call("GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent})
+        return self._call("GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history})
 
     def list_sent_money(self, *, after: str | None = None, limit: int | None = None) -> SentTransfers:
         """Lists the money in flight to other clusters through accounts of this key's owner."""

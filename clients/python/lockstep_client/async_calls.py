@@ -241,13 +241,13 @@ class AsyncCalls(AsyncTransport):
         """Releases reserved money."""
         return cast("Executed", await self._call("voidHold", "POST", f"/v1/wallet/holds/{quote(transaction_id, safe='')}/void", body=body, takes_key=True, key=idempotency_key))
 
-    async def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> Postings:
+    async def list_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> Postings:
         """Lists or searches the changes of all accounts of this key's owner, in the order of the log."""
-        return cast("Postings", await self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent}))
+        return cast("Postings", await self._call("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}))
 
-    def iter_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None) -> AsyncIterator[PostingView]:
+    def iter_wallet_postings(self, *, after: str | None = None, start_time: Time | None = None, end_time: Time | None = None, account: str | None = None, code: int | None = None, reference: str | None = None, include: str | None = None, limit: int | None = None, min_seq: int | str | None = None, consistent: bool | None = None, history: str | None = None) -> AsyncIterator[PostingView]:
         """Yields the records of all pages of `list_wallet_postings`. `limit` is the size of a page."""
-        return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent}, "postings")
+        return self._records("listWalletPostings", "GET", "/v1/wallet/postings", {"after": after, "startTime": start_time, "endTime": end_time, "account": account, "code": code, "reference": reference, "include": include, "limit": limit, "min_seq": min_seq, "consistent": consistent, "history": history}, "postings")
 
     async def transfer_legs(self, body: LegsTransfer, *, idempotency_key: str | None = None) -> Executed:
         """Transfers money between several accounts at once."""

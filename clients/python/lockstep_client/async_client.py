@@ -25,13 +25,14 @@ class AsyncClient(AsyncCalls):
         scope: Literal["participant"] | None = None,
         include: Literal["all"] | None = None,
         after: int | None = None,
+        history: str | None = None,
         timeout: float | None = None,
     ) -> AsyncSubscription:
         """Follows a channel of the WebSocket from now on. It begins with a snapshot, or continues `after` the `seq` of a message.
 
         A read raises `TimeoutError` after `timeout` seconds without a message. If subscribing fails, the first read raises the error.
         """
-        fields = {"subscribe": channel, "symbol": symbol, "resolution": resolution, "scope": scope, "include": include}
+        fields = {"subscribe": channel, "symbol": symbol, "resolution": resolution, "scope": scope, "include": include, "history": history}
         subscription = AsyncSubscription(self, {name: value for name, value in fields.items() if value is not None}, after, timeout)
         await subscription._start()
         return subscription

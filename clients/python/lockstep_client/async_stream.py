@@ -27,6 +27,8 @@ class AsyncSubscription:
     def __init__(self, client: AsyncCalls, fields: dict[str, str], after: int | None, timeout: float | None = None) -> None:
         self.seq = after
         """The position of the last message, at which a later subscription can continue."""
+        self.history = fields.get("history")
+        """The history that `seq` belongs to. With it, a position that a restore has lost is rejected."""
         self.timeout = timeout
         """The seconds after which a read raises `TimeoutError`. The subscription can be read again afterwards."""
         self._client, self._fields, self._is_closed, self._closings = client, fields, False, client._closings
@@ -85,6 +87,7 @@ class AsyncSubscription:
                 await self._complete(message)
                 # A snapshot in several parts cannot be continued in its middle.
                 self._pending, self.seq = None, None if message.get("more") else message["seq"]
+                self.history = message.get("history")
                 return message
             await self._poll(max(0, min(POLL_SECONDS, deadline - time.monotonic())))
             if self._pending is None and time.monotonic() >= deadline:
@@ -106,7 +109,7 @@ class AsyncSubscription:
         client = self._client
         address = client.addresses[self._node % len(client.addresses)]
         token = client.token if self._fields["subscribe"] in ("orders", "postings") else None
-        request = {**self._fields, "token": token, "after": self.seq}
+        request = {**self._fields, "token": token, "after": self.seq, "history": self.history}
         socket = await client._network.open_socket(f"ws{address.removeprefix('http')}/v1/stream")
         await socket.send(json.dumps({name: value for name, value in request.items() if value is not None}))
         self._socket, self._position = socket, self.seq
@@ -127,6 +130,10 @@ class AsyncSubscription:
 
     def _accept(self, message: Any) -> None:
         if problem := message.get("error"):
+            if problem["code"] == "unknownField" and self.history:
+                # During an upgrade, a web node of release 0.3 does not know this field yet.
+                self.history = None
+                raise ConnectionError(problem["detail"])
             raise ConnectionError(problem["detail"]) if is_transient(problem) else Rejected(problem)
         if self._position is not None and message.get("after", 0) > self._position:
             raise ConnectionError(f"the web node has left out the changes after {self._position}")

@@ -14,6 +14,7 @@ class Message(TypedDict, total=False):
     channel: Required[Channel]
     seq: Required[int]
     after: int
+    history: str | None
     more: bool
     symbol: str
     bids: list[list[Decimal]]

@@ -41,10 +41,10 @@ class Item {
     return Boolean(this.error) && this.attempts.inDoubt;
   }
 
-  record(result: Result, isCallersRetry: boolean) {
+  record(result: Result, hasUnseenAttempts: boolean) {
     this.result = result;
     this.isWaiting = result.error ? !this.attempts.isOver(result.error) : false;
-    this.attempts.inDoubt ||= isCallersRetry && isDayEnded(result.error);
+    this.attempts.inDoubt ||= hasUnseenAttempts && isDayEnded(result.error);
   }
 
   outcome(): Result {
@@ -90,12 +90,12 @@ async function nextAttempt(retry: Retry, items: Item[]): Promise<Item[]> {
 /** A request that stays in doubt has the status 504. */
 export async function sendBatch(retry: Retry, path: string, requests: BatchRequest[], isLedger: boolean): Promise<Results> {
   const items = requests.map((request) => new Item(addIds(request, retry.day), isLedger));
-  const isCallersRetry = Boolean(retry.options.firstAttemptDay);
+  const { hasUnseenAttempts } = retry;
   let isAnswered = items.length === 0;
   for (let waiting = items; waiting.length > 0; waiting = await nextAttempt(retry, items)) {
     const { result, problem } = await retry.send<Results>({ method: 'POST', path, body: { requests: waiting.map((item) => item.request) } });
     isAnswered ||= !problem;
-    waiting.forEach((item, at) => item.record(problem ? { status: problem.status, error: problem } : result.results[at]!, isCallersRetry));
+    waiting.forEach((item, at) => item.record(problem ? { status: problem.status, error: problem } : result.results[at]!, hasUnseenAttempts));
   }
   const inDoubt = items.some((item) => item.inDoubt);
   if (!isAnswered && !inDoubt) throw retry.error(items[0]!.error!);

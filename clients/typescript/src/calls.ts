@@ -198,8 +198,8 @@ export class Calls extends Transport {
     return this.call({ name: 'voidHold', method: 'POST', path: `/v1/wallet/holds/${encodeURIComponent(transaction_id)}/void`, body, takesKey: true, key: parameters.idempotencyKey }, options);
   }
   /** Lists or searches the changes of all accounts of this key's owner, in the order of the log. */
-  listWalletPostings(parameters: { after?: string; startTime?: api.Time; endTime?: api.Time; account?: string; code?: number; reference?: string; include?: string; limit?: number; min_seq?: number | string; consistent?: boolean } = {}, options?: CallOptions): Promise<api.Postings> {
-    return this.call({ name: 'listWalletPostings', method: 'GET', path: `/v1/wallet/postings`, query: { after: parameters.after, startTime: parameters.startTime, endTime: parameters.endTime, account: parameters.account, code: parameters.code, reference: parameters.reference, include: parameters.include, limit: parameters.limit, min_seq: parameters.min_seq, consistent: parameters.consistent } }, options);
+  listWalletPostings(parameters: { after?: string; startTime?: api.Time; endTime?: api.Time; account?: string; code?: number; reference?: string; include?: string; limit?: number; min_seq?: number | string; consistent?: boolean; history?: string } = {}, options?: CallOptions): Promise<api.Postings> {
+    return this.call({ name: 'listWalletPostings', method: 'GET', path: `/v1/wallet/postings`, query: { after: parameters.after, startTime: parameters.startTime, endTime: parameters.endTime, account: parameters.account, code: parameters.code, reference: parameters.reference, include: parameters.include, limit: parameters.limit, min_seq: parameters.min_seq, consistent: parameters.consistent, history: parameters.history } }, options);
   }
   /** Transfers money between several accounts at once. */
   transferLegs(body: api.LegsTransfer, parameters: { idempotencyKey?: string } = {}, options?: CallOptions): Promise<api.Executed> {

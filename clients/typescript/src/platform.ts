@@ -1,5 +1,8 @@
 // Ids and timers that work alike in Node.js and in browsers.
 
+/** A browser resends a request by itself when a reused connection breaks, so the client does not see every attempt there. */
+export const resendsUnseen = () => 'location' in globalThis && 'navigator' in globalThis;
+
 /** A random UUID. Browsers offer `crypto.randomUUID` only to pages that are served over TLS. */
 export function newId(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));

@@ -2,7 +2,7 @@
 
 import { Rejected, Unavailable } from './errors.js';
 import { isDayEnded, networkProblem, notExecuted, unknown } from './outcome.js';
-import { backoff, onAbort, sleep } from './platform.js';
+import { backoff, onAbort, resendsUnseen, sleep } from './platform.js';
 import type { CallOptions, Transport } from './transport.js';
 import type { Problem } from './types.js';
 
@@ -32,6 +32,11 @@ export class Retry {
     readonly options: CallOptions,
   ) {
     this.deadline = performance.now() + (options.patience ?? transport.patience);
+  }
+
+  /** Whether the caller or a browser may have made an attempt of its own. The request must then never move to another trading day. */
+  get hasUnseenAttempts(): boolean {
+    return Boolean(this.options.firstAttemptDay) || resendsUnseen();
   }
 
   async send<T>({ method, path, body, key }: HttpRequest): Promise<Answer<T>> {

@@ -21,7 +21,7 @@ interface Contents {
 export type Channel = keyof Contents;
 
 /** The changes from `after` to `seq`. Without `after` it is a snapshot, which replaces the book or the open orders. */
-export type Message<C extends Channel> = { channel: C; seq: number; after?: number; more?: boolean } & Contents[C];
+export type Message<C extends Channel> = { channel: C; seq: number; after?: number; history?: string | null; more?: boolean } & Contents[C];
 
 export interface ChannelOptions {
   symbol?: string;
@@ -29,6 +29,8 @@ export interface ChannelOptions {
   scope?: 'participant';
   include?: 'all';
   after?: number;
+  /** The `history` of the message that `after` is from. */
+  history?: string;
   /** Ends the subscription, as `close()` does. */
   signal?: AbortSignal;
 }
@@ -48,6 +50,8 @@ function keepRunning<T>(promise: Promise<T>): Promise<T> {
 export class Subscription<C extends Channel> implements AsyncIterable<Message<C>> {
   /** The position of the last message, at which a later subscription can continue. */
   seq?: number;
+  /** The history that `seq` belongs to. With it, a position that a restore has lost is rejected. */
+  history?: string;
   private lastId?: bigint;
   private failures = 0;
   private readonly closing = new AbortController();
@@ -60,7 +64,7 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
     private readonly channel: C,
     private readonly options: ChannelOptions,
   ) {
-    this.seq = options.after;
+    [this.seq, this.history] = [options.after, options.history];
     const messages = (this.unclaimed = this.follow());
     // Connecting in a microtask lets the caller assign `seq` first.
     this.first = Promise.resolve().then(() => messages.next());
@@ -87,6 +91,7 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
       for (let next = await keepRunning(first); !next.done && !this.closing.signal.aborted; next = await keepRunning(messages.next())) {
         // A snapshot in several parts cannot be continued in its middle.
         this.seq = next.value.more ? undefined : next.value.seq;
+        this.history = next.value.history ?? undefined;
         yield next.value;
       }
     } finally {
@@ -118,13 +123,18 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
   private async *receive(address: string): AsyncGenerator<Message<C>, void> {
     const token = ['orders', 'postings'].includes(this.channel) ? this.client.token : undefined;
     let position = this.seq;
-    const request = { ...this.options, signal: undefined, subscribe: this.channel, token, after: position };
+    const request = { ...this.options, signal: undefined, subscribe: this.channel, token, after: position, history: this.history };
     const connection = new Connection<Message<C> & Records & { error?: Problem }>(this.client, address, request, () => (this.failures = 0));
     const unlisten = onAbort(this.closing.signal, () => connection.close());
     try {
       for (;;) {
         const message = await connection.read();
         const { error: problem, after = 0 } = message;
+        if (problem?.code === 'unknownField' && this.history) {
+          // During an upgrade, a web node of release 0.3 does not know this field yet.
+          this.history = undefined;
+          throw new Error(problem.detail);
+        }
         if (problem) throw problem.status === 429 || problem.status >= 500 ? new Error(problem.detail) : new Rejected(problem);
         if (position !== undefined && after > position) throw new Error(`${address} has left out the changes after ${position}`);
         if (this.channel === 'trades') await this.complete(message, 'trades');

@@ -3,7 +3,7 @@
 import { sendBatch } from './batch.js';
 import { OutcomeUnknown } from './errors.js';
 import { Attempts, isDayEnded } from './outcome.js';
-import { newId, settled } from './platform.js';
+import { newId, resendsUnseen, settled } from './platform.js';
 import { type HttpRequest, Retry } from './retry.js';
 
 /** These take no id, so a repetition would act again. */
@@ -55,8 +55,7 @@ async function sendOne<T>(retry: Retry, request: HttpRequest, attempts: Attempts
     const { result, problem } = await retry.send<T>(request);
     if (!problem) return result;
     const isLate = isDayEnded(problem);
-    // A caller that supplies the day has an earlier attempt of its own in doubt.
-    if (isLate && (attempts.inDoubt || retry.options.firstAttemptDay)) throw new OutcomeUnknown(id, problem.detail, retry.day, true);
+    if (isLate && (attempts.inDoubt || retry.hasUnseenAttempts)) throw new OutcomeUnknown(id, problem.detail, retry.day, true);
     const goesOn = isLate ? await retry.changeDay(problem) : !attempts.isOver(problem) && (await retry.wait(problem));
     if (!goesOn) throw attempts.inDoubt ? new OutcomeUnknown(id, problem.detail, retry.day) : retry.error(problem);
   }
@@ -114,7 +113,8 @@ export class Transport {
     // Unlike the monotonic clock, the wall clock also advances while the machine sleeps.
     const isStale = () => !this.latest || Math.abs(Date.now() - this.latest.time) > DAY_LIFETIME;
     if (isStale() && this.#dayRequest) await settled(this.#dayRequest, retry.options.signal);
-    if (isStale()) {
+    // In a browser an outdated day ends as an unknown outcome, so each call asks first.
+    if (isStale() || resendsUnseen()) {
       const attempts = new Attempts({ isWrite: false, isLedger: false, isRepeatable: true });
       this.#dayRequest = sendOne(retry, { method: 'GET', path: '/v1/time' }, attempts).finally(() => (this.#dayRequest = undefined));
       await this.#dayRequest;

@@ -5,7 +5,7 @@ use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails};
 use sbe::ledger::{HoldEnded, LedgerResult};
 use sbe::markets::{Markets, MarketsRequest, PhaseChange};
 use sbe::orders::{
-    CancelOrder, ExecutionReport, MassCancel, MassCancelReport, NewOrder, OpenOrdersRequest,
+    CancelOrder, DatedRequest, ExecutionReport, MassCancel, MassCancelReport, NewOrder, OpenOrdersRequest,
     OrderStatusRequest, ReplaceOrder, RequestRejected,
 };
 use sbe::quotes::{MassQuote, ProtectionNotice, QuoteProtection, QuoteReport};
@@ -24,6 +24,13 @@ macro_rules! requests {
             ReferenceData(ReferenceDataRequest),
             /// See [`MarketsRequest`].
             Markets(MarketsRequest),
+            /// See [`DatedRequest`].
+            Dated {
+                /// A time of the exchange that was known before the request was first sent.
+                first_attempt: wire::Nanos,
+                /// An order, a cancel, a replace or a mass cancel.
+                request: Box<Request>,
+            },
         }
 
         $(impl From<$name> for Request {
@@ -38,6 +45,12 @@ macro_rules! requests {
                     $(Self::$name(request) => request.encode(to),)*
                     Self::ReferenceData(request) => request.encode(to),
                     Self::Markets(request) => request.encode(to),
+                    Self::Dated { first_attempt, request } => {
+                        let mut encoded = Vec::new();
+                        request.encode(&mut encoded);
+                        let encoded_request = encoded.as_slice().into();
+                        DatedRequest { first_attempt: *first_attempt, encoded_request }.encode(to);
+                    }
                 }
             }
 
@@ -46,6 +59,7 @@ macro_rules! requests {
                 match self {
                     $(Self::$name(request) => Some(&request.request_id),)*
                     Self::ReferenceData(_) | Self::Markets(_) => None,
+                    Self::Dated { request, .. } => request.id(),
                 }
             }
         }

@@ -445,6 +445,10 @@ impl Exchange {
         let agent = context.attachments.value();
         let is_answered = agent
             .is_some_and(|Agent(agent)| !self.begin_acting(agent, &input.command, context))
+            || context
+                .attachments
+                .value()
+                .is_some_and(|first| self.reject_late_retry(first, &input.command, context))
             || extension.is_some_and(|extension| extension.is_possible_resend())
                 && self.answer_possible_resend(&input.command, context);
         match input.command {

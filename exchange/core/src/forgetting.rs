@@ -11,11 +11,14 @@
 //! supplies.
 
 use crate::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, Forgotten, MOST_FORGOTTEN};
-use crate::exchange::Exchange;
+use crate::exchange::{CommandContext, Exchange};
 use crate::index::Vacancy;
+use crate::rejections::sender_of;
 use book::Slot;
+use wire::attachment::FirstAttempt;
+use wire::event::RejectReason;
 use wire::extension::IdCheck;
-use wire::{ClOrdId, OrderId, Seq, SessionId};
+use wire::{ClOrdId, Command, OrderId, Seq, SessionId};
 
 /// The number of ClOrdID slots to keep free. While the oldest ClOrdIDs all belong to open orders, eviction
 /// frees nothing, yet each command consumes a slot. The headroom must last until eviction has scanned past
@@ -59,6 +62,23 @@ impl Exchange {
     /// version 3.
     pub(crate) fn begin_forgetting(&mut self, now: Seq) {
         self.cl_ord_ids.forgotten = Forgotten { up_to: now, any: false };
+    }
+
+    /// Rejects a request that was first attempted on an earlier trading day, and returns whether it did. That
+    /// day's ClOrdIDs are free again, so the request would otherwise be executed a second time.
+    #[inline(never)]
+    pub(crate) fn reject_late_retry(
+        &mut self,
+        FirstAttempt(first): FirstAttempt,
+        command: &Command<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> bool {
+        let is_late = self.rules.rejects_late_retries() && first < self.day_began;
+        let Some((session, client_seq)) = sender_of(command).filter(|_| is_late) else { return false };
+        let is_logged_on = self.sessions.accept_message(session, context.sender, client_seq);
+        let reason = if is_logged_on { RejectReason::IdUnchecked } else { RejectReason::NotLoggedOn };
+        self.reject_unread(command, (session, reason), context.attachments, context.events);
+        true
     }
 
     /// Whether the ClOrdID is certainly unused. This shortcut settles nearly all requests; if it returns

@@ -15,7 +15,7 @@ use wire::Nanos;
 /// The directory for the beginnings of the files beside it.
 pub const ARCHIVE: &str = "archive";
 /// Whole blocks are removed: a multiple of the blocks of every file system.
-const BLOCK_LEN: u64 = 64 << 10;
+pub const BLOCK_LEN: u64 = 64 << 10;
 /// Bytes that are copied at once.
 const COPIED_LEN: u64 = 1 << 20;
 /// A record's time is not credible if it is this much later than the last write to its file.
@@ -137,7 +137,8 @@ fn copy(from: &File, to: &Path, begin: u64, end: u64) -> io::Result<()> {
     to.sync_all()
 }
 
-/// Removes the records before a time from a file of such records.
+/// Removes the records before a time from a file of such records. The newest of them stays, because it
+/// proves to readers that nothing after it was removed.
 ///
 /// Every record is read before it is removed. A binary search would take one damaged record for the age of all
 /// records before it, and a page of zeros could then delete half of a young history.
@@ -151,7 +152,7 @@ pub fn remove_records(path: &Path, records: TimedRecords, before: Nanos) -> io::
     let first = first_kept(&file)?.div_ceil(records.len);
     let mut reader = BufReader::with_capacity(BLOCK_LEN as usize, file);
     reader.seek(io::SeekFrom::Start(first * records.len))?;
-    let (mut record, mut old_end) = (vec![0; records.len as usize], first);
+    let (mut record, mut newest_old) = (vec![0; records.len as usize], first);
     for number in first..metadata.len() / records.len {
         reader.read_exact(&mut record)?;
         let time = record[records.time_at as usize..].first_chunk().ok_or(ErrorKind::InvalidInput)?;
@@ -159,12 +160,12 @@ pub fn remove_records(path: &Path, records: TimedRecords, before: Nanos) -> io::
         // be a placeholder, or date from a clock that ran ahead.
         match u64::from_le_bytes(*time) {
             0 => {}
-            time if time < before.0 => old_end = number + 1,
+            time if time < before.0 => newest_old = number,
             time if time > written.saturating_add(MAX_CLOCK_LEAD.0) => {}
             _ => break,
         }
     }
-    remove_beginning(path, old_end * records.len)
+    remove_beginning(path, newest_old * records.len)
 }
 
 #[cfg(test)]

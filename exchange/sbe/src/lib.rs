@@ -52,6 +52,7 @@ record::families! {
         orders::CancelOrder,
         orders::ReplaceOrder,
         orders::MassCancel,
+        orders::DatedRequest,
         orders::OrderStatusRequest,
         orders::OpenOrdersRequest,
         details::DetailedOrder,

@@ -1,9 +1,9 @@
 //! Requests about orders, and their reports.
 
-use crate::Text;
 use crate::member::Member;
 use crate::record::{DecodeError, Record, enums, records};
 use crate::schema::{MemberName, Schema};
+use crate::{Bytes, Text};
 use wire::event::{CancelReason, Liquidity, OrderStatus, RejectReason};
 use wire::terms::{MassScope, OrderType, PostOnly, SelfTrade, Side, Terms, TimeInForce, Trading};
 use wire::{
@@ -144,6 +144,14 @@ records! {
         on_behalf_of: SessionId,
         /// Comes back in the answer.
         request_id: Text,
+    }
+
+    /// A request that may be a retry. Client order ids expire with the trading day, so the engine rejects it with IdUnchecked if a day has ended since its first attempt.
+    DatedRequest = 25 {
+        /// A `transact_time` that the client had received before it first sent the request.
+        first_attempt: Nanos,
+        /// An order, a cancel, a replace or a mass cancel, with both of its headers.
+        encoded_request: Bytes,
     }
 
     /// Asks how an order stands.

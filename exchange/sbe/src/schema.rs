@@ -141,6 +141,8 @@ pub(crate) fn member_name(name: &str) -> String {
         "event" => "event_number",
         // Generators write a method `requestId` for it, and the message has such a field.
         "request" => "request_kind",
+        // Generators nest a class for each group in that of its message, and the two must differ in name.
+        "markets" => "market_list",
         other => other,
     };
     let mut words = name.split('_');

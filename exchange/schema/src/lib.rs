@@ -16,7 +16,7 @@ use wire::quotes::QuoteEntry;
 use wire::{AnyCommand, AttachmentKind, Command, Event, ExtraCommand, Frame, FrameError, Rules};
 
 /// The newest rules that this build knows.
-pub const KNOWN_RULES: Rules = Rules(7);
+pub const KNOWN_RULES: Rules = Rules(8);
 
 /// The schema of the exchange.
 #[derive(Clone, Copy, Debug)]

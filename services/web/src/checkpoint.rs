@@ -9,7 +9,7 @@ use anyhow::{Context, ensure};
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::customers::FIRST_CREATED;
-use wire::{ParticipantId, SessionId};
+use wire::{Nanos, ParticipantId, SessionId};
 
 /// The version of the state. Additions at its end keep it, so that released checkpoints can be read.
 pub(crate) const VERSION: u32 = 1;
@@ -190,6 +190,7 @@ impl ExchangeState {
         self.sessions_with_orders.save(to);
         self.rules.0.save(to);
         self.wallet.repaired.save(to);
+        self.day_began.save(to);
     }
 
     /// The part that checkpoints with short postings have too.
@@ -311,6 +312,9 @@ impl ExchangeState {
                 is_released = false;
             }
         }
+        // The oldest checkpoints have no time. The next event lowers the maximum to its own.
+        let stand_in = if self.history.time == Nanos(0) { Nanos(u64::MAX) } else { self.history.time };
+        self.day_began = if from.is_empty() { stand_in } else { from.read()? };
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         let is_unused =
             |session| self.sessions_with_orders.as_ref().is_some_and(|used| !used.contains(session));

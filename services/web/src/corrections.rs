@@ -213,7 +213,7 @@ impl ExchangeState {
             Some(now) => (now.standing != TradeStatus::Busted).then(|| of_trade(begin, now.price, now.qty)),
         };
         let log = self.history.log::<HistoricTrade>(LogKey::Trades(instrument));
-        let first = log.partition_point(&|trade| { trade.at } >= begin)?;
+        let first = log.skip_removed(log.partition_point(&|trade| { trade.at } >= begin)?);
         let end = log.partition_point(&|trade| resolution.begin(trade.at) > begin)?;
         let part = |from: u64| {
             let trades = log.range(from, RECORDS_PER_READ.min(end - from))?;
@@ -233,7 +233,8 @@ impl ExchangeState {
         let mut found = Vec::new();
         if recent.peek().is_none_or(|oldest| oldest.begin > begin) {
             let log = self.history.log::<Candle>(LogKey::Candles(instrument, resolution));
-            found = log.range(log.partition_point(&|candle| candle.begin >= begin)?, MAX_PARTS)?;
+            found = log
+                .range(log.skip_removed(log.partition_point(&|candle| candle.begin >= begin)?), MAX_PARTS)?;
         }
         Ok(found.into_iter().chain(recent).filter(|candle| outer.begin(candle.begin) == begin).collect())
     }

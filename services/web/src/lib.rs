@@ -75,6 +75,7 @@ mod order_ids;
 mod pending;
 mod rate_limit;
 mod rebuild;
+mod retention;
 mod router;
 mod scrubber;
 mod state;

@@ -10,7 +10,6 @@ use crate::commands::{CommandBuffer, EventList};
 use crate::deadlines::Deadlines;
 use crate::feed::LatencySamples;
 use crate::feed::{self, Channels, FeedConflator, Topic};
-use crate::history::{self, Retention};
 use crate::idempotency::{ClOrdIdGenerator, HashedKeys};
 use crate::keys::ApiKeys;
 use crate::pending::{OutcomeTracker, PendingRequests};
@@ -30,7 +29,7 @@ use node::{Clock, Configuration, NodeEntry, Shutdown, Started};
 use orders::{Inconsistent, Outcome};
 use secrets::TlsIdentity;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::slice;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::thread::JoinHandle;
@@ -78,6 +77,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let (pending, channels, latency) =
         (Arc::<PendingRequests>::default(), Arc::<Channels>::default(), Arc::<LatencySamples>::default());
     let progress = Progress::default();
+    crate::retention::start(started, &state, &progress)
+        .context("cannot start the thread that removes old history")?;
     let public = runtime()?;
     let private =
         (0..threads_for_changes(configuration)).map(|_| runtime()).collect::<Result<Vec<_>, _>>()?;
@@ -228,9 +229,6 @@ fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>
     let directory = started.description.data_of(&started.node).join("history");
     match std::fs::create_dir_all(&directory) {
         Ok(()) => {
-            if let Err(error) = remove_old_history(started, &directory) {
-                tracing::warn!(%error, "cannot start the thread that removes old history");
-            }
             let mut state = state.with_history(directory);
             state.history.trims_postings = started.description.extensions.kept_postings.is_some();
             state
@@ -240,25 +238,6 @@ fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>
             state
         }
     }
-}
-
-/// Removes what the configuration does not let this node keep.
-fn remove_old_history(started: &Started, directory: &Path) -> std::io::Result<()> {
-    let Configuration { archive, extensions, .. } = &started.description;
-    let limits = [(Retention::History, archive.history), (Retention::Postings, extensions.kept_postings)];
-    let Some(shortest) = limits.iter().filter_map(|(_, kept)| *kept).min() else { return Ok(()) };
-    let (directory, root) = (directory.to_owned(), archive.directory.clone());
-    let name = Path::new(&started.node.name).join("history");
-    node::retention::start(started, shortest, move |before| {
-        if let Some(root) = &root {
-            market::archived::link(&directory, root, &name)?;
-        }
-        let mut limited =
-            limits.iter().filter_map(|(retention, kept)| Some((*retention, kept.as_ref()?.since(shortest))));
-        limited.try_for_each(|(retention, longer)| {
-            history::remove_before(&directory, retention, before.since(longer))
-        })
-    })
 }
 
 fn server_limits(configuration: &Configuration) -> ServerLimits {

@@ -57,7 +57,9 @@ impl ExchangeState {
     pub(crate) fn client_order_id(&self, order: OrderId, key: ClOrdId) -> String {
         let stored = || {
             let log = key.is_hashed().then(|| self.history.log::<EnteredId>(LogKey::OrderIds))?;
-            let found = log.get(log.partition_point(&|entered| { entered.order } >= order).ok()?).ok()??;
+            let found = log
+                .get(log.skip_removed(log.partition_point(&|entered| { entered.order } >= order).ok()?))
+                .ok()??;
             let string = found.string.bytes();
             (ClOrdId::key_of(string) == Ok(key)).then(|| String::from_utf8_lossy(string).into_owned())
         };

@@ -57,6 +57,8 @@ pub struct ExchangeState {
     pub(crate) directory: Directory,
     /// What the traders' requests of this day did.
     pub(crate) executed: ExecutedRequests<ExecutedRequest>,
+    /// When the trading day began. A checkpoint of release 0.3 or earlier does not say, and its own time stands in.
+    pub(crate) day_began: Nanos,
     /// What no longer fits in memory.
     pub(crate) history: History,
     /// The logs of order updates begin after this event: 0, or that of a checkpoint that had no such logs.
@@ -138,6 +140,7 @@ impl ExchangeState {
             keyring: Keyring::default(),
             directory: Directory::default(),
             executed: ExecutedRequests::default(),
+            day_began: Nanos(0),
             history: History::default(),
             updates_after: Outbound(0),
             calls: Calls::default(),
@@ -194,6 +197,8 @@ impl ExchangeState {
     /// The event contradicts earlier ones.
     pub fn apply(&mut self, event: &Event<'_>) -> Result<(Change, Outcome), Inconsistent> {
         self.history.handle_time(event.header().timestamp);
+        // An operator can set the time of the log back.
+        self.day_began = self.day_began.min(self.history.time);
         self.ledger.apply(event, &self.orders);
         if !self.traders.is_empty() {
             self.wallet.apply(event, &self.ledger, &mut self.history);
@@ -304,6 +309,7 @@ impl ExchangeState {
                     { body.rules }.has_ledger_batches() && self.orders.instruments().next().is_none();
             }
             EventData::DayEnded(_) => {
+                self.day_began = header.timestamp;
                 self.has_any_ids = self.has_rules_6();
                 self.has_long_ids = self.knows_long_ids;
                 let orders = &self.orders;

@@ -192,6 +192,8 @@ pub enum AttachmentKind {
     Payload = 0xC2,
     /// [`KeepHalts`](crate::operators::KeepHalts).
     KeepHalts = 0xC3,
+    /// [`FirstAttempt`].
+    FirstAttempt = 0xC4,
 }
 
 /// An attachment with a fixed layout.

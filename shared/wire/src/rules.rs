@@ -185,4 +185,7 @@ behaviours! {
     can_keep_halts since 7;
     /// ITCH shows the quantity of each trade of an auction.
     sizes_auction_trades since 7;
+
+    /// A request can name the trading day of its first attempt, and is rejected once that day has ended.
+    rejects_late_retries since 8;
 }

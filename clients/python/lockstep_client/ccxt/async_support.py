@@ -448,7 +448,7 @@ class lockstep(Exchange):
     async def fee_of(self, order):
         """Counts only the executions that this state of the order includes, because it may have traded again since."""
         cost, missing = Decimal(0), Decimal(order["filledQuantity"])
-        async for fill in self.records("participant/execution", "executions", {"orderId": order["id"], "after": 0}):
+        async for fill in self.records("participant/execution", "executions", {"orderId": order["id"], "after": 0, "startTime": order["creationTime"]}):
             if stands(fill) and missing > 0:
                 cost, missing = cost + Decimal(fill.get("fee") or 0), missing - Decimal(fill["quantity"])
         return None if missing else {"cost": self.parse_number(str(cost)), "currency": self.safe_market(order["symbol"])["quote"]}

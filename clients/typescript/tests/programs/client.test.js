@@ -57,6 +57,19 @@ describe('the end of the trading day', () => {
     expect(seen.days).toEqual(['1', '2']);
   });
 
+  test('a browser, which resends unseen, asks for the day each time and never changes it', async () => {
+    const { client, seen } = await exchange([OK, LATE]);
+    const added = ['location', 'navigator'].filter((name) => !(name in globalThis));
+    for (const name of added) globalThis[name] = {};
+    try {
+      await client.placeOrder(ORDER);
+      await expect(client.placeOrder(ORDER)).rejects.toMatchObject({ name: 'OutcomeUnknown' });
+    } finally {
+      for (const name of added) delete globalThis[name];
+    }
+    expect(seen).toMatchObject({ probes: 2, days: ['1', '1'] });
+  });
+
   test('an order in doubt keeps its day', async () => {
     const { client, seen } = await exchange([UNKNOWN, LATE]);
     await expect(client.placeOrder(ORDER)).rejects.toMatchObject({ name: 'OutcomeUnknown', firstAttemptDay: '1' });

@@ -9,11 +9,11 @@ use crate::fix::requests::{
 };
 use sbe::details::{DetailedOrder, DetailedReplace};
 use sbe::ledger::{Operation, OperationKind};
-use sbe::orders::OrderTerms;
+use sbe::orders::{DatedRequest, OrderTerms};
 use sbe::quotes::QuoteProtection;
 use sbe::session::{Logon, RejectCode};
 use sbe::{ClientMessage, Text};
-use wire::attachment::{Amount, CancelAfter, KillSwitch, NamedOrder, OwnSwitch};
+use wire::attachment::{Amount, CancelAfter, FirstAttempt, KillSwitch, NamedOrder, OwnSwitch};
 use wire::batch::{
     self, Action, BatchError, CompactEvents, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate,
 };
@@ -67,6 +67,9 @@ pub(crate) struct RequestReader<'a> {
 impl RequestReader<'_> {
     pub(crate) fn read(mut self, message: &ClientMessage) -> Result<Request, Invalid> {
         self.attached.clear();
+        if let ClientMessage::DatedRequest(dated) = message {
+            return self.dated(dated);
+        }
         let owner = on_behalf_of(message);
         if owner != SessionId(0) && owner != self.session {
             self.attached.add(&Agent(self.session));
@@ -209,6 +212,17 @@ impl RequestReader<'_> {
             ClientMessage::EncodedLedgerBatch(batch) => self.batch(batch.token, &batch.operations)?,
             _ => return Err("this message is not a request".into()),
         })
+    }
+
+    fn dated(&mut self, dated: &DatedRequest) -> Result<Request, Invalid> {
+        if !self.rules.rejects_late_retries() {
+            return Err(
+                "this message begins with rules 8: an operator activates them with `lockstep rules 8`".into(),
+            );
+        }
+        let request = RequestReader { attached: self.attached, ..*self }.read(&enclosed_request(dated)?)?;
+        self.attached.add(&FirstAttempt(dated.first_attempt));
+        Ok(request)
     }
 
     #[inline(always)]
@@ -394,7 +408,25 @@ pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
         ClientMessage::MassCancel(request) => request.on_behalf_of,
         ClientMessage::OrderStatusRequest(request) => request.on_behalf_of,
         ClientMessage::OpenOrdersRequest(request) => request.on_behalf_of,
+        ClientMessage::DatedRequest(dated) => {
+            enclosed_request(dated).as_ref().map_or(SessionId(0), on_behalf_of)
+        }
         _ => SessionId(0),
+    }
+}
+
+/// Decodes the request within a `DatedRequest`. It cannot be another `DatedRequest`, which bounds the nesting.
+fn enclosed_request(dated: &DatedRequest) -> Result<ClientMessage, Invalid> {
+    use ClientMessage::{CancelOrder, DetailedOrder, DetailedReplace, MassCancel, NewOrder, ReplaceOrder};
+    let bytes = &*dated.encoded_request;
+    let frame = sbe::scan(bytes).map_err(|error| format!("encodedRequest: {error}"))?;
+    let frame = frame
+        .filter(|frame| frame.header.len == bytes.len())
+        .ok_or("encodedRequest must be exactly one message")?;
+    match ClientMessage::decode(frame).map_err(|error| format!("encodedRequest: {error}"))? {
+        request @ (NewOrder(_) | DetailedOrder(_) | CancelOrder(_) | ReplaceOrder(_) | DetailedReplace(_)
+        | MassCancel(_)) => Ok(request),
+        _ => Err("encodedRequest must be an order, a cancel, a replace or a mass cancel".into()),
     }
 }
 

@@ -29,7 +29,11 @@ fn blocks(schema: &str) -> Vec<(&str, Vec<&str>)> {
             open.last_mut().unwrap().1.push(name);
         }
         match element {
-            "<sbe:message" | "<group" => open.push((name, Vec::new())),
+            "<sbe:message" | "<group" => {
+                // Neither Java nor C++ allows a nested class the name of one that encloses it.
+                assert!(open.iter().all(|(outer, _)| !outer.eq_ignore_ascii_case(name)), "the group {name}");
+                open.push((name, Vec::new()));
+            }
             "</sbe:message" | "</group" => closed.extend(open.pop()),
             _ => {}
         }

@@ -2,7 +2,7 @@
 
 use super::Utc;
 use std::fmt;
-use wire::attachment::{Amount, CancelAfter, KillSwitch, LastPrice, NamedOrder, ShortSale};
+use wire::attachment::{Amount, CancelAfter, FirstAttempt, KillSwitch, LastPrice, NamedOrder, ShortSale};
 use wire::auction::{Call, Corridor, PriceControls};
 use wire::text::Printable;
 use wire::{AttachmentKind, Attachments, ClOrdId};
@@ -38,6 +38,9 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     }
     if let Some(LastPrice(price)) = attached.value() {
         write!(f, "; last price {price}")?;
+    }
+    if let Some(FirstAttempt(time)) = attached.value() {
+        write!(f, "; first attempted on the trading day of {}", Utc(time))?;
     }
     if attached.get(AttachmentKind::OwnSwitch).is_some() {
         f.write_str("; the sender's own switch")?;

@@ -4,6 +4,7 @@ mod acting;
 mod details;
 mod generated;
 mod ids;
+mod late_retries;
 mod ledger;
 mod markets;
 mod orders;

@@ -3,6 +3,7 @@
 //! It also authenticates owners of API keys.
 
 use super::problem::{Code, Problem};
+use super::trading_day;
 use crate::answered::AnsweredOrders;
 use crate::app::App;
 use crate::rate_limit::{Client, Exceeded, Quota};
@@ -76,7 +77,8 @@ impl Admission {
 
     pub(super) fn add_headers(self, app: &App, mut response: Response) -> Response {
         let headers = response.headers_mut();
-        headers.reserve(SECURITY_HEADERS.len() + QUOTA_HEADERS.len());
+        headers.reserve(SECURITY_HEADERS.len() + QUOTA_HEADERS.len() + 1);
+        headers.insert(trading_day::RESPONSE_HEADER, app.state().day_began.0.into());
         for (name, value) in SECURITY_HEADERS {
             headers.insert(name, HeaderValue::from_static(value));
         }
@@ -133,10 +135,13 @@ fn share(headers: &mut HeaderMap, origin: HeaderValue) {
     headers.append(header::VARY, HeaderValue::from_static("origin"));
     let allowed = [
         (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
-        (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, idempotency-key"),
+        (
+            header::ACCESS_CONTROL_ALLOW_HEADERS,
+            "authorization, content-type, idempotency-key, first-attempt-day",
+        ),
         (
             header::ACCESS_CONTROL_EXPOSE_HEADERS,
-            "location, retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, lockstep-seq, lockstep-next",
+            "location, retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, lockstep-seq, lockstep-next, trading-day",
         ),
         (header::ACCESS_CONTROL_MAX_AGE, "600"),
     ];
@@ -153,6 +158,8 @@ pub(crate) struct Trader {
     pub(crate) token: TokenHash,
     pub(crate) scopes: Scopes,
     customer: Option<ParticipantId>,
+    /// The header `First-Attempt-Day` of the request, if it has one.
+    pub(super) first_attempt: Option<Nanos>,
 }
 
 fn unauthorized(detail: &str) -> Problem {
@@ -171,12 +178,18 @@ impl Trader {
     pub(crate) fn authenticate(app: &App, token: &str) -> Result<Self, Problem> {
         let token = TokenHash::of_token(token.as_bytes());
         if let Some(key) = app.keys.find(token) {
-            return Ok(Self { session: key.session.id, token, scopes: key.scopes, customer: None });
+            return Ok(Self {
+                session: key.session.id,
+                token,
+                scopes: key.scopes,
+                customer: None,
+                first_attempt: None,
+            });
         }
         let found = app.keys.trusted.as_ref().and_then(|_| app.state().keyring.find(token));
         let session = found.ok_or_else(|| unauthorized("no key has this token"))?;
         let customer = app.state().customer_of(session);
-        Self { session, token, scopes: Scopes(0), customer }.renewed(app)
+        Self { session, token, scopes: Scopes(0), customer, first_attempt: None }.renewed(app)
     }
 
     /// Whose rates its requests count against.
@@ -242,6 +255,6 @@ impl FromRequestParts<Arc<App>> for Trader {
             let detail = "a coordinator needs a key in the web node's key file";
             return Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail));
         }
-        Ok(trader)
+        Ok(Self { first_attempt: trading_day::of_first_attempt(&parts.headers)?, ..trader })
     }
 }

@@ -334,8 +334,11 @@ fn last_candles(
     if found.len() < wanted && found.last().is_none_or(|oldest| oldest.begin > period.start) {
         let below = log.partition_point(&|candle| candle.begin >= period.end)?;
         let older = log.page(below, wanted - found.len(), period.start, &|_| true, &|_, _| false)?;
-        if older.next.is_some() && found.len() + older.records.len() < wanted {
-            return Err(crate::history::MissingHistory::error());
+        // Candles have no cursor. A chart that names no start gets those that are retained, and the error only
+        // when it asks for the time before them.
+        let needs_all = period.start != Nanos(0) || log.missing_until().is_some();
+        if older.next.is_some() && needs_all && found.len() + older.records.len() < wanted {
+            return Err(log.error_before_begin());
         }
         found.extend(older.records.into_iter().map(|(_, candle)| candle));
     }

@@ -22,6 +22,7 @@ mod queue;
 mod reads;
 mod refusals;
 pub(crate) mod trading;
+mod trading_day;
 pub(crate) mod wallet;
 
 pub use description::openapi;
@@ -271,8 +272,7 @@ pub(crate) fn includes_all(fields: &mut Fields) -> Result<bool, Problem> {
 /// The files of the history cannot be read, or lack what is asked for.
 pub(crate) fn history_unavailable(error: &io::Error) -> Problem {
     if crate::history::RemovedHistory::is_cause_of(error) {
-        let detail = "this needs postings that are older than the exchange keeps them. A transaction_id of that time stays used";
-        return Problem::new(StatusCode::GONE, Code::HistoryRemoved, detail);
+        return Problem::new(StatusCode::GONE, Code::HistoryRemoved, error.to_string());
     }
     let detail = if crate::history::MissingHistory::is_cause_of(error) {
         "this web node does not have that part of the history yet: retry later, or ask another one"

@@ -133,10 +133,13 @@ pub(crate) struct CancelOf {
 
 /// Which open orders are cancelled.
 #[derive(Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct CancelAllOf {
     /// Only those of this symbol.
     symbol: Option<String>,
+    /// The name of this change: it is done once.
+    #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
+    idempotency_key: Option<String>,
 }
 
 /// The answers to a batch, in the order of its requests.

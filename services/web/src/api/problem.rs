@@ -49,6 +49,8 @@ pub(crate) enum Code {
     RequestInProgress,
     /// The Idempotency-Key was used for another request.
     IdempotencyKeyReused,
+    /// The trading day of the first attempt is over. This attempt did nothing, and the outcome of earlier ones is unknown.
+    TradingDayEnded,
     // -- the exchange
     /// The web node does not have the present state. Nothing was done.
     NotCurrent,
@@ -62,6 +64,8 @@ pub(crate) enum Code {
     HistoryUnavailable,
     /// That part of the history is older than the exchange keeps it.
     HistoryRemoved,
+    /// The position belongs to a history that the exchange has lost in a restore.
+    HistoryLost,
     /// There is nothing that this could be done to.
     NothingToDo,
     // -- instruments and orders

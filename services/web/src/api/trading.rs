@@ -6,7 +6,7 @@ use super::guard::Trader;
 use super::preview::{self, Preview};
 use super::problem::{Code, Problem};
 use super::queue::{RequestQueue, Subject};
-use super::{instrument, refusals};
+use super::{instrument, refusals, trading_day};
 use crate::answered::{AnsweredOrders, KnownOrder, wait_for};
 use crate::app::App;
 use crate::deadlines::{Deadlines, MAX_TIMEOUT_MS};
@@ -81,6 +81,7 @@ impl Target {
 
     /// The order's id. An order that was just answered may not be in the state yet.
     async fn resolve(&self, app: &App, trader: Trader) -> Result<OrderId, Problem> {
+        trading_day::check(app, trader).await?;
         let key = match self {
             Self::Id(id) => return Ok(*id),
             Self::ClientOrderId(key) => key,
@@ -92,6 +93,8 @@ impl Target {
         if found.is_none() && AnsweredOrders::arrived(app).await {
             found = search(&app.state());
         }
+        // If the day has ended during the search, "unknown" would wrongly suggest that the order never existed.
+        trading_day::check(app, trader).await?;
         found.ok_or_else(|| {
             let detail = format!(
                 "this key has no open order with the clientOrderId {:?}, and had none today",
@@ -123,6 +126,7 @@ async fn place_order(
     header: Option<IdempotencyKey>,
     mut fields: Fields,
 ) -> Answered {
+    trading_day::check(app, trader).await?;
     let key = entry::read_key(header, &mut fields)?;
     let is_dry_run = fields.flag("dryRun")?;
     let named_account = fields.text("account")?;
@@ -158,6 +162,7 @@ async fn place_order(
             )
         });
         let request = ExchangeRequest {
+            first_attempt: trader.first_attempt,
             cl_ord_id,
             string: key.as_ref().and_then(|key| key.string_beside(cl_ord_id)),
             instrument: terms.instrument,
@@ -314,6 +319,7 @@ async fn alter(
 ) -> Answered {
     let cl_ord_id = cl_ord_id_of(app, key);
     let request = ExchangeRequest {
+        first_attempt: trader.first_attempt,
         cl_ord_id,
         string: key.and_then(|key| key.string_beside(cl_ord_id)),
         instrument: known.terms.instrument,
@@ -353,6 +359,7 @@ pub(crate) async fn cancel_all(
     symbol: Option<&str>,
     key: Option<IdempotencyKey>,
 ) -> Answered {
+    trading_day::check(app, trader).await?;
     let cancelled = |orders| Ok((StatusCode::OK, Answer::CancelledAll(orders)));
     let is_same = |first: &ExecutedRequest| matches!(first, ExecutedRequest::CancelledAll { .. });
     if key.is_some() {
@@ -383,6 +390,7 @@ pub(super) async fn mass_cancel(
 ) -> Result<u32, Problem> {
     let kind = RequestKind::CancelAll(scope);
     let request = ExchangeRequest {
+        first_attempt: trader.first_attempt,
         cl_ord_id,
         string: None,
         instrument,
@@ -413,10 +421,12 @@ pub(super) async fn cancel_all_after(app: &App, trader: Trader, mut fields: Fiel
 /// Sends the engine a deadline.
 pub(crate) async fn cancel_after(
     app: &App,
-    trader: Trader,
+    mut trader: Trader,
     cl_ord_id: ClOrdId,
     scope: CancelScope,
 ) -> Result<(), Problem> {
+    // Setting a deadline again does no harm, on whichever day.
+    trader.first_attempt = None;
     mass_cancel(app, trader, cl_ord_id, scope, Default::default()).await.map(|_| ())
 }
 
@@ -501,9 +511,14 @@ async fn carry_out(app: &App, trader: Trader, mut fields: Fields) -> Answered {
         }
         Some(("cancelAllAfter", switch)) => cancel_all_after(app, trader, switch).await,
         Some(("cancelAll", mut all)) => {
-            let symbol = all.text("symbol")?;
+            let (symbol, key) = (all.text("symbol")?, read_own_key(&mut all)?);
             all.finish()?;
-            cancel_all(app, trader, symbol.as_deref(), None).await
+            if key.is_some() && app.state().has_rules_6() {
+                // Another web node may have executed this batch just now, and cancelling again would take its
+                // new orders. A failure is ignored, because leaving the old orders in the book would be worse.
+                _ = super::wallet::position::catch_up(app, trader).await;
+            }
+            cancel_all(app, trader, symbol.as_deref(), key).await
         }
         _ => {
             let detail = "give exactly one of place, change, cancel, cancelAll and cancelAllAfter";
@@ -521,12 +536,14 @@ fn read_own_key(fields: &mut Fields) -> Result<Option<IdempotencyKey>, Problem> 
 async fn send_request(
     app: &App,
     (trader, owner): (Trader, SessionId),
-    request: ExchangeRequest,
+    mut request: ExchangeRequest,
 ) -> Result<RequestOutcome, Problem> {
     let Some(router) = &app.router else {
         let detail = "this listener accepts no orders";
         return Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail));
     };
+    trading_day::check(app, trader).await?;
+    request.first_attempt = request.first_attempt.filter(|_| app.state().rules.rejects_late_retries());
     router.request((trader.session, owner), request).await.map_err(unanswered)
 }
 

@@ -1,6 +1,7 @@
 //! The channel `orders`: every change of the orders of a key or a participant, and every execution. Its updates are read from their
 //! log, so a client can continue from any position, also at a node that has restarted meanwhile.
 
+use crate::api::wallet::position::history_of;
 use crate::app::App;
 use crate::history::{HistoricExecution, LogKey, OrderUpdate, Owner};
 use crate::json::{Fill, Order, OrderCopy};
@@ -79,11 +80,12 @@ impl OrderCursor {
         };
         let seq = { last.event }.0;
         self.seen = Some(seq);
-        Ok(vec![self.text(update(&updates, seen, seq, app))])
+        Ok(vec![self.text(app, update(&updates, seen, seq, app))])
     }
 
     /// A connection can have both subscriptions, so messages say whose they are.
-    fn text(&self, mut message: Value) -> String {
+    fn text(&self, app: &App, mut message: Value) -> String {
+        message["history"] = history_of(&app.state()).into();
         if let Owner::Participant(_) = self.owner {
             message["scope"] = "participant".into();
         }
@@ -108,7 +110,7 @@ impl OrderCursor {
             |orders| json!({ "channel": "orders", "after": seq, "seq": seq, "orders": orders, "executions": [] }),
         ));
         messages.iter_mut().rev().skip(1).for_each(|message| message["more"] = true.into());
-        Ok(messages.into_iter().map(|message| self.text(message)).collect())
+        Ok(messages.into_iter().map(|message| self.text(app, message)).collect())
     }
 }
 

@@ -1,7 +1,8 @@
 //! The channel `postings`: every change in the accounts of a participant. Its updates are read from the participant's
-//! log, so a client can go on from any position, however long it was away.
+//! log, so a client can go on from any position that retention has left.
 
 use crate::api::wallet::answers::entry_views;
+use crate::api::wallet::position::history_of;
 use crate::app::App;
 use crate::wallet::Statement;
 use serde_json::json;
@@ -29,12 +30,13 @@ pub(super) fn next_update(
     (owner, has_all): (ParticipantId, bool),
     seen: Option<u64>,
 ) -> io::Result<PostingUpdate> {
-    let (statement, last) = {
+    let (statement, last, history) = {
         let state = app.state();
-        (Statement::of(&state.history, owner, has_all), state.place.outbound.0)
+        (Statement::of(&state.history, owner, has_all), state.place.outbound.0, history_of(&state))
     };
     let Some(seen) = seen else {
-        let text = json!({ "channel": "postings", "seq": last, "postings": [] }).to_string();
+        let text =
+            json!({ "channel": "postings", "seq": last, "history": history, "postings": [] }).to_string();
         return Ok(PostingUpdate { text: Some(text), seen: last, has_more: false });
     };
     let found = statement.after(Outbound(seen), MAX_POSTINGS)?;
@@ -43,6 +45,6 @@ pub(super) fn next_update(
     }
     let (newest, postings) = (found.last.0, entry_views(app, &found)?);
     let text =
-        json!({ "channel": "postings", "after": seen, "seq": newest, "postings": postings }).to_string();
+        json!({ "channel": "postings", "after": seen, "seq": newest, "history": history, "postings": postings }).to_string();
     Ok(PostingUpdate { text: Some(text), seen: newest, has_more: found.has_more })
 }

@@ -8,6 +8,7 @@ use super::postings::{self, PostingUpdate};
 use super::{Channels, Topic};
 use crate::answered::{AnsweredOrders, wait_for};
 use crate::api::fields::Fields;
+use crate::api::wallet::position::{check_not_lost, read_history};
 use crate::api::{Code, Problem, Trader, history_unavailable, includes_all, instrument};
 use crate::app::App;
 use crate::history::Owner;
@@ -19,6 +20,7 @@ use std::time::Duration;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::sleep;
+use transit::Token;
 use wire::ParticipantId;
 use wire::keys::Scopes;
 
@@ -56,7 +58,15 @@ struct Subscription {
 /// A request of a client.
 #[derive(Clone, Copy)]
 enum ClientRequest {
-    Subscribe(Topic, Option<u64>, Option<Trader>, bool),
+    Subscribe {
+        topic: Topic,
+        /// The last event that the client has seen, and the history in which it did.
+        seen: Option<u64>,
+        history: Option<Token>,
+        /// The key of a private channel.
+        trader: Option<Trader>,
+        has_all: bool,
+    },
     Unsubscribe(Topic),
     /// A request about the exchange while its present state is unknown here, so that even its symbols cannot
     /// be checked.
@@ -244,11 +254,10 @@ impl Subscriber {
         }
         // A subscription includes what was answered before. If that does not arrive, the state is outdated.
         AnsweredOrders::arrived(app).await;
-        let request = parse_request(app, text);
-        if let Ok(ClientRequest::Subscribe(Topic::Orders(_), Some(seen), ..)) = request {
-            // The client may come from a node that is some milliseconds ahead.
-            wait_for(app, |state| (state.place.outbound.0 >= seen).then_some(())).await;
-        }
+        let request = match parse_request(app, text) {
+            Ok(request) => check_position(app, request).await.map(|()| request),
+            invalid => invalid,
+        };
         let done = request.and_then(|request| match request {
             ClientRequest::NotCurrent if self.postponed.len() < MAX_SUBSCRIPTIONS => {
                 self.postponed.push((text.clone(), client));
@@ -270,7 +279,7 @@ impl Subscriber {
                 left.for_each(|subscription| subscription.channel.unsubscribe(&self.wakeup));
                 return Ok(());
             }
-            ClientRequest::Subscribe(topic, seen, trader, has_all) => (topic, seen, trader, has_all),
+            ClientRequest::Subscribe { topic, seen, trader, has_all, .. } => (topic, seen, trader, has_all),
             ClientRequest::NotCurrent => return Ok(()),
         };
         let orders =
@@ -287,6 +296,20 @@ impl Subscriber {
         self.subscriptions.push(Subscription { topic, channel, seen, orders, trader, has_all });
         Ok(())
     }
+}
+
+/// Checks the position at which a private channel is to continue.
+async fn check_position(app: &App, request: ClientRequest) -> Result<(), Problem> {
+    let ClientRequest::Subscribe { topic, seen: Some(seen), history, trader: Some(trader), .. } = request
+    else {
+        return Ok(());
+    };
+    if matches!(topic, Topic::Orders(_)) && history.is_none() {
+        // The client may come from a node that is some milliseconds ahead. Otherwise it gets a snapshot.
+        wait_for(app, |state| (state.place.outbound.0 >= seen).then_some(())).await;
+        return Ok(());
+    }
+    check_not_lost(app, trader, seen, history).await
 }
 
 fn not_current(app: &App) -> Problem {
@@ -318,7 +341,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
     // Only a rejection repeats it.
     fields.text("request")?;
     let seen = fields.number("after", 0..=u64::MAX)?;
-    let (mut trader, mut has_all) = (None, false);
+    let (mut trader, mut history, mut has_all) = (None, None, false);
     let topic = match channel {
         "cluster" => Topic::Cluster,
         "happenings" => Topic::ClusterEvents,
@@ -327,6 +350,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
         "orders" | "postings" => {
             let token = Fields::required("token", fields.text("token")?)?;
             let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
+            history = read_history(&mut fields)?;
             if channel == "postings" {
                 has_all = includes_all(&mut fields)?;
                 Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default())
@@ -352,7 +376,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
     };
     fields.finish()?;
     Ok(if listens.is_some() {
-        ClientRequest::Subscribe(topic, seen, trader, has_all)
+        ClientRequest::Subscribe { topic, seen, history, trader, has_all }
     } else {
         ClientRequest::Unsubscribe(topic)
     })

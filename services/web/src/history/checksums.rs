@@ -127,14 +127,16 @@ impl CheckedFile {
                 ErrorKind::NotFound => !self.has_retention || !self.path.exists(),
                 _ => error.raw_os_error() == Some(EIO),
             };
-            if !is_damage {
-                return error;
-            }
-            if self.damaged.paths().insert(self.path.clone()) {
-                tracing::warn!(file = %self.path.display(), near = range.start, %error, "a file of the history is damaged, and will be replaced");
-            }
-            io::Error::new(ErrorKind::InvalidData, Damaged)
+            if is_damage { self.report_damage(range.start, &error) } else { error }
         })
+    }
+
+    /// Has the file rebuilt from the events, and returns the error for its reader.
+    pub(super) fn report_damage(&self, near: u64, error: &dyn std::fmt::Display) -> io::Error {
+        if self.damaged.paths().insert(self.path.clone()) {
+            tracing::warn!(file = %self.path.display(), near, %error, "a file of the history is damaged, and will be replaced");
+        }
+        io::Error::new(ErrorKind::InvalidData, Damaged)
     }
 
     /// The bytes that have checksums and are not removed.

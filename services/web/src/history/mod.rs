@@ -7,10 +7,12 @@
 
 mod checksums;
 mod gaps;
+mod kept;
 mod records;
 mod view;
 
 pub(crate) use checksums::{CheckedFile, Checksums, Damaged, DamagedFiles, move_file};
+pub(crate) use kept::{Kept, KeptRecords};
 pub(crate) use records::{
     AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind, OrderUpdate, Record,
     Retention,

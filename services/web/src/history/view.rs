@@ -1,7 +1,9 @@
-//! Reads a log without a lock. Records that the node lacks are an error, never a shorter list.
+//! Reads a log without a lock. Every read of the history passes through this view, which knows from where on
+//! the log is complete. Records that the node lacks, or that retention has removed, are an error, never a
+//! shorter list.
 
 use super::checksums::BLOCK_LEN;
-use super::{CheckedFile, Damaged, Record};
+use super::{CheckedFile, Damaged, KeptRecords, Record};
 use market::archived;
 use std::io;
 use std::ops::ControlFlow;
@@ -33,8 +35,10 @@ impl MissingHistory {
 
 /// The answer depends on records that `[archive]` has had removed.
 #[derive(Debug, thiserror::Error)]
-#[error("this web node no longer keeps that part of the history")]
-pub(crate) struct RemovedHistory;
+#[error(
+    "this needs history that the exchange no longer keeps: the earliest time available is {0}. Ask with such a startTime. A transaction_id of the time before stays used"
+)]
+pub(crate) struct RemovedHistory(jiff::Timestamp);
 
 impl RemovedHistory {
     pub(crate) fn is_cause_of(error: &io::Error) -> bool {
@@ -104,31 +108,59 @@ impl<R: Record> LogView<R> {
         self.first == super::gaps::UNKNOWN_GAP
     }
 
-    /// Fails if records after this event were removed, or may have been.
-    pub(crate) fn check_not_removed(
-        &self,
-        after: Outbound,
-        event_of: &dyn Fn(&R) -> Outbound,
-    ) -> io::Result<()> {
+    /// The oldest readable record, if retention has removed the ones before it. Retention leaves one expired
+    /// record, so the log is complete for the whole period that it must keep.
+    pub(crate) fn oldest_after_removal(&self) -> io::Result<Option<R>> {
         let begin = self.begin();
-        let is_kept =
-            begin == self.first || self.get(begin)?.is_some_and(|oldest| event_of(&oldest) <= after);
-        if is_kept { Ok(()) } else { Err(io::Error::other(RemovedHistory)) }
+        if begin == self.first {
+            return Ok(None);
+        }
+        // The records are not gone if only the archive's disk is not mounted.
+        let archive = self.file.as_ref().map(|file| file.path.with_file_name(archived::ARCHIVE));
+        if archive.is_some_and(|archive| archive.is_symlink() && !archive.is_dir()) {
+            return Err(MissingHistory::error());
+        }
+        self.get(begin)?.map(Some).ok_or_else(MissingHistory::error)
     }
 
-    fn check_kept(&self, number: u64) -> io::Result<()> {
-        if number < self.first && self.has_gap() { Err(MissingHistory::error()) } else { Ok(()) }
+    /// Why the records before [`LogView::begin`] cannot be read.
+    pub(crate) fn error_before_begin(&self) -> io::Error {
+        match self.oldest_after_removal() {
+            Ok(Some(oldest)) => {
+                let millisecond = (oldest.at().0 / Nanos::MILLI.0 + 1).cast_signed();
+                let time = jiff::Timestamp::from_millisecond(millisecond);
+                io::Error::other(RemovedHistory(
+                    time.expect("64 bits of nanoseconds end before the year 9999"),
+                ))
+            }
+            Ok(None) => MissingHistory::error(),
+            Err(error) => error,
+        }
     }
 
-    /// The record with this number, which must exist.
+    /// Fails if the node lacks the record with this number, or retention has removed it.
+    pub(crate) fn check_kept(&self, number: u64) -> io::Result<()> {
+        if number < self.begin() { Err(self.error_before_begin()) } else { Ok(()) }
+    }
+
+    /// Advances a record's number past the removed records, for callers that can do without them.
+    pub(crate) fn skip_removed(&self, number: u64) -> u64 {
+        if self.has_gap() { number } else { number.max(self.begin()) }
+    }
+
+    /// The record with this number, which must exist. It may be one of the [`KeptRecords`].
     ///
     /// # Errors
-    /// The node lacks it, or the file cannot be read.
+    /// The node lacks it, retention has removed it, or the file cannot be read.
     pub(crate) fn require(&self, number: u64) -> io::Result<R> {
-        let is_removed = || number < self.begin() && !self.has_gap();
-        self.get(number)?.ok_or_else(|| {
-            if is_removed() { io::Error::other(RemovedHistory) } else { MissingHistory::error() }
-        })
+        match self.get(number)? {
+            Some(record) => Ok(record),
+            None if number >= self.end() => Err(MissingHistory::error()),
+            None => {
+                let kept = KeptRecords::of(self)?.map(|kept| kept.find(number)).transpose()?;
+                kept.flatten().ok_or_else(|| self.error_before_begin())
+            }
+        }
     }
 
     /// The same; `None` if it was removed.
@@ -165,7 +197,7 @@ impl<R: Record> LogView<R> {
     /// The file cannot be read.
     pub(crate) fn range(&self, from: u64, count: u64) -> io::Result<Vec<R>> {
         self.check_kept(from)?;
-        let begin = from.clamp(self.begin(), self.end());
+        let begin = from.min(self.end());
         self.records(begin, begin.saturating_add(count).min(self.end()))
     }
 
@@ -240,8 +272,8 @@ impl<R: Record> LogView<R> {
         belong_together: &dyn Fn(&R, &R) -> bool,
     ) -> io::Result<Page<R>> {
         self.check_kept(below.min(self.end()).saturating_sub(1))?;
-        // A page that reaches the gap is not the last one.
-        let mut next = self.has_gap().then_some(self.first);
+        // A page that reaches lacking or removed records is not the last one: the next one gets the error.
+        let mut next = Some(self.begin()).filter(|begin| *begin > 0);
         let (mut records, mut count, mut searched) = (Vec::<(u64, R)>::new(), 0, 0);
         self.visit_newest(below, &mut |number, record| {
             searched += 1;
@@ -279,8 +311,7 @@ impl<R: Record> LogView<R> {
     ) -> io::Result<Page<R>> {
         self.check_kept(from)?;
         let (mut records, mut previous, mut count) = (Vec::<(u64, R)>::new(), None, 0);
-        let first = from.max(self.begin());
-        let mut number = first;
+        let mut number = from;
         while number < self.end() {
             for record in self.records(number, self.end().min(number + RECORDS_PER_READ))? {
                 if record.at() >= end {
@@ -289,7 +320,7 @@ impl<R: Record> LogView<R> {
                 let is_asked = is_asked(&record);
                 let is_new = |last: &R| !belong_together(last, &record);
                 count += usize::from(is_asked && records.last().is_none_or(|(_, last)| is_new(last)));
-                let has_searched_enough = number - first >= MAX_SEARCHED as u64;
+                let has_searched_enough = number - from >= MAX_SEARCHED as u64;
                 if count > limit || has_searched_enough && previous.as_ref().is_some_and(is_new) {
                     return Ok(Page { records, next: Some(number) });
                 }
@@ -324,12 +355,13 @@ impl<R: Record> LogView<R> {
     }
 
     /// The number of the first record for which `is_behind` is true, if it is false for all before and true for
-    /// all after. If that may be a record which the node lacks, it is the last of those, so reading from there fails.
+    /// all after. If that may be a lacking or removed record, it is the last of those, so reading from there fails.
     ///
     /// # Errors
     /// The file cannot be read.
     pub(crate) fn partition_point(&self, is_behind: &dyn Fn(&R) -> bool) -> io::Result<u64> {
-        let (mut low, mut high) = (self.begin(), self.end());
+        let begin = self.begin();
+        let (mut low, mut high) = (begin, self.end());
         while low < high {
             let (middle, record) = self.readable_near_middle(low, high)?;
             if is_behind(&record) {
@@ -338,7 +370,7 @@ impl<R: Record> LogView<R> {
                 low = middle + 1;
             }
         }
-        Ok(if low == self.first && self.has_gap() { low - 1 } else { low })
+        Ok(if low == begin { low.saturating_sub(1) } else { low })
     }
 
     /// A record between these numbers. So damage fails only the searches that end near it.

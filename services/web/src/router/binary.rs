@@ -123,7 +123,11 @@ pub(super) async fn request(
     request: &ExchangeRequest,
 ) -> Result<RequestOutcome, RequestError> {
     let mut waiting = pending.register(owner, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
-    let answer = client.request(message(owner, request).ok_or(RequestError::Unreachable)?);
+    let message = message(owner, request).ok_or(RequestError::Unreachable)?;
+    let answer = client.request(match request.first_attempt {
+        Some(first_attempt) => Request::Dated { first_attempt, request: Box::new(message) },
+        None => message,
+    });
     let failure = async {
         let error = match answer.await {
             // The session may not act for the owner, who then has no event.

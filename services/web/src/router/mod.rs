@@ -227,6 +227,7 @@ fn ledger_request(id: ClOrdId, request: LedgerRequest) -> ExchangeRequest {
         account: wire::AccountId(0),
         cl_ord_id: id,
         string: None,
+        first_attempt: None,
         instrument: InstrumentId(0),
         symbol: Symbol::default(),
         side: Side::Buy,

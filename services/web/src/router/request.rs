@@ -23,6 +23,8 @@ pub(crate) struct ExchangeRequest {
     /// Of a new order in the binary protocol; 0 leaves it to the gateway.
     pub(crate) account: wire::AccountId,
     pub(crate) kind: RequestKind,
+    /// The engine rejects the request if a trading day has ended since. Only the binary protocol sends it.
+    pub(crate) first_attempt: Option<Nanos>,
 }
 
 /// The type of a request.
@@ -175,6 +177,7 @@ mod tests {
             account: wire::AccountId(0),
             cl_ord_id: name("mine"),
             string: None,
+            first_attempt: None,
             instrument: InstrumentId(1),
             symbol,
             side: Side::Sell,

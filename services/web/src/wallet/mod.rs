@@ -10,6 +10,7 @@
 //! | `transfers` | where the request with an id stands in these logs |
 //! | `references` | the postings with a reference |
 //! | `statement` | the postings together with all other changes of a participant's accounts |
+//! | `retention` | which postings outlive `[archive] postings` |
 //! | `holds` | the open holds |
 //! | `sent_money` | money that is on its way to other clusters |
 //! | `upgrade` | the conversion of released postings |
@@ -27,6 +28,7 @@ mod positions;
 mod postings;
 mod recent_ids;
 mod references;
+mod retention;
 mod sent_money;
 mod statement;
 #[cfg(test)]
@@ -37,7 +39,8 @@ mod upgrade;
 
 pub(crate) use accounts::{Accounts, Funds};
 pub(crate) use details::{Details, DetailsLog};
-pub(crate) use postings::{AccountPast, Positioned, Posting, PostingKind, postings_after};
+pub(crate) use postings::{AccountPast, Positioned, Posting, PostingKind};
+pub(crate) use retention::{remove_postings, transit_postings_after};
 pub(crate) use sent_money::OpenTransfer;
 pub(crate) use statement::{Cursor, Entries, FurtherEntry, Statement};
 pub(crate) use transfers::{IdKind, TransferIndex};

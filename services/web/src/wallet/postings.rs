@@ -4,7 +4,8 @@
 
 use super::accounts::{Funds, PostingChain};
 use super::details::DetailsRange;
-use crate::history::{LogView, MAX_SEARCHED, MissingHistory, RECORDS_PER_READ, Record, RemovedHistory};
+use crate::history::{LogView, MAX_SEARCHED, Page, RECORDS_PER_READ, Record, RemovedHistory};
+use std::collections::BinaryHeap;
 use std::io;
 use std::ops::{ControlFlow, Range};
 use wire::batch::RefusalDetail;
@@ -121,6 +122,13 @@ pub(crate) trait Positioned: Record {
 impl Positioned for Posting {
     fn position(&self) -> Outbound {
         self.event
+    }
+}
+
+impl<R: Positioned> LogView<R> {
+    /// The last position at which records may be lacking or removed, if any are.
+    pub(crate) fn incomplete_until(&self) -> io::Result<Option<Outbound>> {
+        Ok(self.oldest_after_removal()?.map(|oldest| oldest.position()).or(self.missing_until()))
     }
 }
 
@@ -251,42 +259,43 @@ impl AccountPast {
         self.chains.iter().filter_map(last).map(|found| found.map(|(_, posting)| posting)).collect()
     }
 
-    /// The last postings of the account before a moment and not before `start`, the newest first, with their numbers.
+    /// A page of the account's last postings before a moment and not before `start`, the newest first. A page that
+    /// reaches removed postings is not the last one: the next one gets the error.
     ///
     /// # Errors
-    /// The files cannot be read.
+    /// The files cannot be read, or the first of these postings may have been removed.
     pub(crate) fn newest(
         &self,
         is_behind: IsBehind<'_>,
         start: Nanos,
         limit: usize,
-    ) -> io::Result<Vec<(u64, Posting)>> {
-        let mut heads = Vec::new();
+    ) -> io::Result<Page<Posting>> {
+        // The number of the next posting of each balance. Any number before the log's beginning stands for a
+        // removed posting.
+        let mut heads = BinaryHeap::new();
         for chain in &self.chains {
             match self.last_before(chain, is_behind) {
-                Err(error) if RemovedHistory::is_cause_of(&error) => {}
-                head => heads.extend(head?),
+                Err(error) if RemovedHistory::is_cause_of(&error) => heads.push(0),
+                head => heads.extend(head?.map(|(number, _)| number)),
             }
         }
-        let mut found = Vec::new();
-        while found.len() < limit
-            && let Some(at) = (0..heads.len()).max_by_key(|at| heads[*at].0)
-        {
-            let newest = heads[at];
-            if { newest.1.at } < start {
-                break;
-            }
-            found.push(newest);
-            match newest.1.previous {
-                _ if found.len() == limit => {}
-                0 => _ = heads.swap_remove(at),
-                previous => match self.log.unless_removed(previous - 1)? {
-                    Some(posting) => heads[at] = (previous - 1, posting),
-                    None => _ = heads.swap_remove(at),
-                },
+        let mut records: Vec<(u64, Posting)> = Vec::new();
+        while let Some(number) = heads.pop() {
+            match (self.log.get(number)?, records.last()) {
+                (Some(posting), _) if { posting.at } < start => break,
+                (Some(posting), _) if records.len() < limit => {
+                    heads.extend({ posting.previous }.checked_sub(1));
+                    records.push((number, posting));
+                }
+                (None, _) if self.log.oldest_after_removal()?.is_some_and(|oldest| { oldest.at } < start) => {
+                    break;
+                }
+                (None, _) if self.log.missing_until().is_some() => return Err(self.log.error_before_begin()),
+                (_, Some(&(last, _))) => return Ok(Page { records, next: Some(last) }),
+                (_, None) => return Err(self.log.error_before_begin()),
             }
         }
-        Ok(found)
+        Ok(Page { records, next: None })
     }
 }
 
@@ -368,9 +377,11 @@ pub(super) fn search_earlier<R: Positioned>(
     limit: usize,
     matches: &dyn Fn(&R) -> bool,
 ) -> io::Result<PostingPage<R>> {
-    let complete_from = log.missing_until().map(|until| Outbound(until.0.saturating_add(1)));
+    let complete_from = log.incomplete_until()?.map(|until| Outbound(until.0.saturating_add(1)));
+    let is_retained = log.oldest_after_removal()?.is_some_and(|oldest| oldest.at() < period.start);
+    let complete_from = complete_from.filter(|_| !is_retained);
     if complete_from.is_some_and(|from| before <= from) {
-        return Err(MissingHistory::error());
+        return Err(log.error_before_begin());
     }
     let below = log.partition_point(&|posting| posting.position() >= before || posting.at() >= period.end)?;
     let mut page = PostingPage { postings: Vec::new(), last: before, has_more: false };

@@ -57,7 +57,8 @@ impl ReferenceSearch {
         // Without a bound, the search of the log would cost more than that of the index.
         let is_bounded = after != Outbound(0) || period.start != Nanos(0) || log.begin() > 0;
         let mut unread = if is_bounded { first_searched(log, after, period)? } else { 0 };
-        if log.missing_until().is_some() && unread < log.begin() {
+        // The index also lists lacking and removed postings, so the search fails only if one of them matches.
+        if unread < log.begin() {
             unread = 0;
         }
         let numbers = self.0.numbers(unread, MAX_POSITIONS)?;
@@ -67,6 +68,7 @@ impl ReferenceSearch {
             if number < unread {
                 continue;
             }
+            log.check_kept(number)?;
             let first = log.require(number)?;
             if { first.at } >= period.end {
                 return Ok(PostingPage { has_more: false, ..page });

@@ -183,20 +183,25 @@ impl Statement {
                 return Ok(Page { next: records.last().map(|(id, _)| *id), records });
             }
             let (Cursor::Before(next) | Cursor::After(next)) = cursor;
-            let ends_at_gap =
-                matches!(cursor, Cursor::Before(_)) && self.reaches_gap(next / IDS_PER_POSITION);
+            let ends_at_gap = matches!(cursor, Cursor::Before(_))
+                && self
+                    .incomplete_until()?
+                    .is_some_and(|until| (next / IDS_PER_POSITION).saturating_sub(1) <= until.0);
             if !has_more || ends_at_gap || self.records_read() >= MAX_SEARCHED as u64 {
                 return Ok(Page { records, next: has_more.then_some(next) });
             }
         }
     }
 
-    /// Whether the node may lack entries just before this position.
-    fn reaches_gap(&self, position: u64) -> bool {
-        self.postings
-            .missing_until()
-            .max(self.further.missing_until())
-            .is_some_and(|until| position.saturating_sub(1) <= until.0)
+    /// The last position at which entries may be lacking or removed, if any are.
+    fn incomplete_until(&self) -> io::Result<Option<Outbound>> {
+        Ok(self.postings.incomplete_until()?.max(self.further.incomplete_until()?))
+    }
+
+    /// The last position at which retention may have removed entries, with its time.
+    pub(crate) fn removed_until(&self) -> io::Result<Option<(Outbound, Nanos)>> {
+        let of_postings = self.postings.oldest_after_removal()?.map(|oldest| (oldest.event, oldest.at));
+        Ok(of_postings.max(self.further.oldest_after_removal()?.map(|oldest| (oldest.event, oldest.at()))))
     }
 
     /// About `count` movements behind the cursor, which is advanced, and whether more may follow.

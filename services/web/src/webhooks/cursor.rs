@@ -36,8 +36,8 @@ impl Cursor {
         let confirmed =
             log.partition_point(&|entry| entry.position() > self.position || entry.at() > self.at)?;
         let Some(last) = confirmed.checked_sub(1) else { return Ok(Outbound(0)) };
-        // An error while the node is still fetching that part of its history. What retention has removed is none.
-        log.range(last, 0)?;
+        // An error while the node is still fetching that part of its history. `Delivery` reports removed entries.
+        log.check_kept(log.skip_removed(last))?;
         Ok(log.get(last)?.map_or(self.position, |entry| entry.position()))
     }
 }

@@ -18,6 +18,10 @@ use wire::{Nanos, Outbound};
 
 /// About as many postings are read at once. The cursor is stored after them, so a killed node repeats no more.
 const PAGE_LEN: usize = 100;
+/// The type of a message with the postings of one position.
+const POSTINGS: &str = "wallet.postings";
+/// The type of a message that says that the receiver will not get the postings up to its position.
+const REMOVED: &str = "wallet.history_removed";
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(300);
 /// How often to look for postings without a notification. A node that is catching up sends none.
@@ -68,6 +72,17 @@ impl Delivery {
                 unknown.insert(resumed.unwrap_or(self.receiver.after))
             }
         };
+        if let Some((position, at)) = self.statement().removed_until()?.filter(|(until, _)| until > after) {
+            tracing::warn!(
+                webhook = self.receiver.name,
+                seq = position.0,
+                "postings were removed before the receiver had them"
+            );
+            let cursor = Cursor { position, at };
+            self.deliver(cursor, REMOVED, &[], &mut None).await;
+            self.store(&mut Some(cursor));
+            *after = position;
+        }
         let page = self.statement().after(*after, PAGE_LEN)?;
         let of_postings = page.postings.iter().map(|posting| (posting.event, posting.at));
         let times: BTreeMap<_, _> =
@@ -79,7 +94,7 @@ impl Delivery {
             // Refusals are in the log too, and have no view.
             let (views, later) = rest.split_at(rest.partition_point(|view| view.seq == position.0));
             if !views.is_empty() {
-                self.deliver(cursor, views, &mut confirmed).await;
+                self.deliver(cursor, POSTINGS, views, &mut confirmed).await;
             }
             (rest, confirmed) = (later, Some(cursor));
         }
@@ -91,19 +106,24 @@ impl Delivery {
     }
 
     /// Sends the postings of one position until the receiver confirms them. `unstored` is the cursor before them.
-    async fn deliver(&self, cursor: Cursor, postings: &[PostingView], unstored: &mut Option<Cursor>) {
+    async fn deliver(
+        &self,
+        cursor: Cursor,
+        kind: &str,
+        postings: &[PostingView],
+        unstored: &mut Option<Cursor>,
+    ) {
         let (Receiver { name, participant, url, signer, .. }, cluster) =
             (&self.receiver, &self.app.configuration.name);
         let (seq, at) = (cursor.position.0, cursor.at.0);
         // The same at every web node, and another one if the position is used again after a loss of history.
         let hash = blake3::hash(format!("{cluster} {participant} {seq} {at}").as_bytes());
-        let id = format!("msg_{}", &hash.to_hex()[..32]);
+        let id = format!("msg_{}{}", &hash.to_hex()[..32], if kind == REMOVED { "_removed" } else { "" });
         let time = jiff::Timestamp::from_nanosecond(at.into())
             .expect("64 bits of nanoseconds end before the year 9999");
         let data =
             json!({ "cluster": cluster, "participant": participant.0, "seq": seq, "postings": postings });
-        let body =
-            json!({ "type": "wallet.postings", "timestamp": time.to_string(), "data": data }).to_string();
+        let body = json!({ "type": kind, "timestamp": time.to_string(), "data": data }).to_string();
         for failures in 0.. {
             let now = (self.app.clock.now().0 / Nanos::SECOND.0).cast_signed();
             let (problem, retry_after) = match signer.post(&self.client, url, &id, now, body.clone()).await {

@@ -2,7 +2,7 @@
 
 use crate::attachment::{Attachment, AttachmentKind};
 use crate::auction::{Call, PriceControls};
-use crate::{Money, OrderId, Price, Qty};
+use crate::{Money, Nanos, OrderId, Price, Qty};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 macro_rules! attachments {
@@ -47,6 +47,10 @@ attachments! {
     /// The quantity of market buys that an instrument's auction would exclude for lack of funds. Attached to
     /// an otherwise unchanged `BandsChanged`. Since rules version 7.
     UnfundedBuys(Qty);
+    /// A timestamp of the log that the client had seen before it first sent this request. If a trading day has
+    /// ended since, the engine no longer knows whether it executed the request, and rejects it. Since rules
+    /// version 8.
+    FirstAttempt(Nanos);
 }
 
 impl Attachment for PriceControls {

@@ -151,6 +151,29 @@ impl Model {
         false
     }
 
+    /// Rejects a request about orders that was first attempted before this trading day began.
+    pub(super) fn reject_if_late(&mut self, command: &Command<'_>) -> bool {
+        let first = self.attached.get().value::<wire::attachment::FirstAttempt>();
+        let (session, seq) = match command {
+            _ if self.rules < 8 || first.is_none_or(|first| { first.0 }.0 >= self.day_began) => return false,
+            Command::NewOrder(c) => (c.session, c.client_seq),
+            Command::CancelOrder(c) => (c.session, c.client_seq),
+            Command::ReplaceOrder(c) => (c.session, c.client_seq),
+            Command::MassCancel(c) => (c.session, c.client_seq),
+            _ => return false,
+        };
+        self.note(session, seq);
+        let reason =
+            if self.is_logged_on(session) { RejectReason::IdUnchecked } else { RejectReason::NotLoggedOn };
+        self.reject_for(session, command, reason);
+        true
+    }
+
+    /// When the trading day began.
+    pub fn day_began(&self) -> u64 {
+        self.day_began
+    }
+
     /// A rejection that shows nothing of the owner's orders.
     fn reject_for(&mut self, agent: SessionId, command: &Command<'_>, reason: RejectReason) {
         let change = |instrument, response_to, request, orig_cl_ord_id| CancelRejected {

@@ -298,6 +298,7 @@ impl Model {
         let agent = self.attached.get().value::<Agent>();
         match command {
             AnyCommand::Base(command) if agent.is_some_and(|Agent(by)| !self.begin_acting(by, &command)) => {}
+            AnyCommand::Base(command) if self.reject_if_late(&command) => {}
             AnyCommand::Base(command) if self.is_withdrawn() => {
                 self.refuse(command.kind() as u8, RejectReason::TooLate);
             }

@@ -4,7 +4,7 @@ use super::generator::act;
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
 use crate::support::cl_ord_id;
-use wire::attachment::{Amount, CancelAfter, KillSwitch, NamedOrder, OwnSwitch, ShortSale};
+use wire::attachment::{Amount, CancelAfter, FirstAttempt, KillSwitch, NamedOrder, OwnSwitch, ShortSale};
 use wire::auction::{Corridor, PriceControls};
 use wire::command::{MassCancel, MassScope, NewOrder, Side, Terms};
 use wire::event::OrderView;
@@ -13,7 +13,7 @@ use wire::quotes::{
     EntryName, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteEntry,
     QuoteSide,
 };
-use wire::{AttachmentKind, InstrumentId, Money, OrderId, Price, Qty, Rules, SessionId};
+use wire::{AttachmentKind, InstrumentId, Money, Nanos, OrderId, Price, Qty, Rules, SessionId};
 use zerocopy::IntoBytes;
 
 /// Narrow corridors and short calls, rarely invalid ones.
@@ -155,6 +155,11 @@ impl Generator {
             _ => self.mass_cancel(d).into(),
         };
         match command {
+            OwnedCommand::NewOrder(_) | OwnedCommand::CancelOrder(_) | OwnedCommand::MassCancel(_)
+                if self.latest >= Rules(8) && (3..=5).contains(&kind) && pick == 13 =>
+            {
+                command.with(&FirstAttempt(Nanos(model.day_began().saturating_sub(size % 2))))
+            }
             OwnedCommand::SetBands(_) => command.with(&controls(d)),
             OwnedCommand::NewOrder(order) if kind == 2 => {
                 // The first instrument's currency has two decimals more than its prices.

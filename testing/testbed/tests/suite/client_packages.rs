@@ -56,7 +56,7 @@ fn succeed(command: &mut Command) {
 }
 
 /// Two web nodes, an instrument and two customers, and the variables that name them.
-fn start_market() -> (Cluster, [(&'static str, String); 3]) {
+pub(crate) fn start_market() -> (Cluster, [(&'static str, String); 3]) {
     let cluster = Cluster::start(&LocalPlan { webs: 2, admin: true, ..LocalPlan::default() });
     let configuration = cluster.cluster.configuration();
     let webs = ["web-1", "web-2"].map(|name| configuration.node(name).unwrap());

@@ -30,7 +30,10 @@ curl() { command curl --silent --show-error "$@"; }
 const TIMEOUT: &str = "300";
 
 fn has_tools() -> bool {
-    support::has_tools_of_manual() && has(needs::JQ, "jq", &["--version"])
+    let packages = "the Python client's dependencies (pip install aiohttp urllib3 websockets)";
+    support::has_tools_of_manual()
+        && has(needs::JQ, "jq", &["--version"])
+        && has(packages, "python3", &["-c", "import aiohttp, urllib3, websockets"])
 }
 
 /// Runs `lockstep up` in an empty folder, and the script in a second terminal there. Returns what that prints.
@@ -52,6 +55,7 @@ fn run_in(directory: &tempfile::TempDir, script: &str) -> String {
     let path = format!("{}:{}", support::binaries().display(), std::env::var("PATH").unwrap());
     let mut shell = Command::new("timeout");
     shell.args([TIMEOUT, "bash", "-c", &format!("{variables}{PRELUDE}{script}")]);
+    shell.env("PYTHONPATH", repository().join("clients/python"));
     shell.env("PATH", path).env("PYTHONDONTWRITEBYTECODE", "1").current_dir(directory);
     let status = Process::start(&mut shell, &directory.path().join("shell.log")).0.wait().unwrap();
     kill_process(Pid::from_child(&cluster.0), Signal::INT).unwrap();

@@ -18,7 +18,7 @@ fn programs(name: &str) -> Command {
 }
 
 #[test]
-fn the_client_works_in_jest_and_the_examples_of_the_manual_compile() {
+fn the_client_works_in_jest() {
     if has_packages() && has("OpenSSL (apt-get install openssl)", "openssl", &["version"]) {
         assert!(programs("mocks").status().unwrap().success());
     }

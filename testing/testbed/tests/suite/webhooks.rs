@@ -14,27 +14,27 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use testing::wait;
 
-const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
+pub(crate) const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 /// The participant of the key at web-1, and the number of its trading account.
 const OWNER: &str = "2";
 
 #[derive(Clone, Debug)]
-struct Attempt {
+pub(crate) struct Attempt {
     id: String,
-    body: Value,
+    pub(crate) body: Value,
     is_signed: bool,
     is_confirmed: bool,
 }
 
 /// Records every request, and answers 500 while it is down.
 #[derive(Default)]
-struct Receiver {
+pub(crate) struct Receiver {
     attempts: Mutex<Vec<Attempt>>,
-    is_down: AtomicBool,
+    pub(crate) is_down: AtomicBool,
 }
 
 impl Receiver {
-    fn start() -> (Arc<Self>, SocketAddr) {
+    pub(crate) fn start() -> (Arc<Self>, SocketAddr) {
         let (receiver, listener) = (Arc::<Self>::default(), TcpListener::bind("127.0.0.1:0").unwrap());
         let started = (Arc::clone(&receiver), listener.local_addr().unwrap());
         // A killed node leaves a request unfinished.
@@ -70,7 +70,7 @@ impl Receiver {
         write!(stream, "HTTP/1.1 {status}\r\nconnection: close\r\n\r\n").ok()
     }
 
-    fn attempts(&self) -> Vec<Attempt> {
+    pub(crate) fn attempts(&self) -> Vec<Attempt> {
         self.attempts.lock().unwrap().clone()
     }
 
@@ -80,7 +80,7 @@ impl Receiver {
         self.attempts().into_iter().filter(has_it).collect()
     }
 
-    fn wait_for(&self, transfer: &str, confirmations: usize) {
+    pub(crate) fn wait_for(&self, transfer: &str, confirmations: usize) {
         wait::until(transfer, || {
             self.attempts_of(transfer).iter().filter(|attempt| attempt.is_confirmed).count() >= confirmations
         });

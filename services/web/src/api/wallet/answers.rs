@@ -460,6 +460,9 @@ pub(crate) struct Postings {
     pub(crate) postings: Vec<PostingView>,
     /// Where the next page begins; absent on the last one.
     pub(crate) next: Option<String>,
+    /// Pass it with a later `after`, to be told if a restore has undone these postings. Absent in the history of one account.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) history: Option<String>,
     /// The cluster where the account is now, if it has moved. Its later changes are there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) moved_to: Option<String>,

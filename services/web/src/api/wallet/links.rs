@@ -13,7 +13,7 @@ use crate::app::App;
 use crate::history::{LogKey, LogView};
 use crate::router::{LedgerReport, LedgerResult, OwnedOperation};
 use crate::state::ExchangeState;
-use crate::wallet::{DetailsLog, OpenTransfer, Posting, PostingKind, postings_after};
+use crate::wallet::{DetailsLog, OpenTransfer, Posting, PostingKind, transit_postings_after};
 use axum::body::Bytes;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
@@ -333,7 +333,7 @@ fn posted_entry(
     let log = logs.entry(payer).or_insert_with(|| app.state().history.log(LogKey::Postings(payer)));
     let sent = match { post.held }
         .checked_sub(1)
-        .map(|number| log.get(number))
+        .map(|number| log.unless_removed(number))
         .transpose()
         .map_err(unavailable)?
         .flatten()
@@ -381,9 +381,7 @@ pub(in crate::api) async fn entries(
         };
         (via, owned.position(), state.history.log(LogKey::Postings(owned.1)), DetailsLog::of(&state.history))
     };
-    let page = log
-        .check_not_removed(Outbound(after), &|posting: &Posting| posting.event)
-        .and_then(|()| postings_after(&log, Outbound(after), PAGE_LEN))
+    let page = transit_postings_after(&log, Outbound(after), PAGE_LEN)
         .map_err(|error| history_unavailable(&error))?;
     let (mut entries, mut logs) = (Vec::new(), BTreeMap::new());
     for posting in page.postings.iter().filter(|posting| { posting.account } == via) {

@@ -6,12 +6,14 @@ use crate::api::guard::Trader;
 use crate::api::problem::{Code, Problem};
 use crate::app::App;
 use crate::router::OwnedOperation;
-use axum::http::HeaderName;
+use crate::state::ExchangeState;
+use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
+use transit::{Position, Token};
 use utoipa::IntoParams;
 use wire::batch::Resolve;
 use wire::terms::HoldAction;
@@ -51,6 +53,46 @@ impl Freshness {
             catch_up(app, trader).await?;
         }
         wait_for_position(app, Outbound(self.min_seq.unwrap_or(0))).await
+    }
+}
+
+/// The identity of the log's history up to the node's position. A reader stores it with its position, because a
+/// restored cluster uses the same positions again. There is none before rules version 6.
+pub(crate) fn history_of(state: &ExchangeState) -> Option<String> {
+    let history = state.wallet.sent.links.position(state.place.outbound).history;
+    (history != Token(0)).then(|| history.into())
+}
+
+/// Reads the field `history` of a request that continues after a position.
+pub(crate) fn read_history(fields: &mut Fields) -> Result<Option<Token>, Problem> {
+    let invalid = |_| Problem::field("history", "history must be the 16 digits that came with the position");
+    fields.text("history")?.map(|text| Token::try_from(text.to_string()).map_err(invalid)).transpose()
+}
+
+/// Fails if a reader's position was lost in a restore. Without its history, that shows only as long as the position is beyond the end of the log.
+pub(crate) async fn check_not_lost(
+    app: &App,
+    trader: Trader,
+    seq: u64,
+    history: Option<Token>,
+) -> Result<(), Problem> {
+    let is_known = || {
+        let state = app.state();
+        let last = state.place.outbound;
+        !state.has_rules_6()
+            || history
+                .map_or(seq <= last.0, |history| state.wallet.sent.links.has(Position { history, seq }, last))
+    };
+    if !is_known() {
+        // The reader may come from a web node that is ahead of this one.
+        catch_up(app, trader).await?;
+    }
+    let detail = "the exchange's log does not have this position. If the exchange was restored, some of what you have read is lost: \
+        read again from an earlier position without history, and compare";
+    if is_known() {
+        Ok(())
+    } else {
+        Err(Problem::new(StatusCode::CONFLICT, Code::HistoryLost, detail).of("after"))
     }
 }
 

@@ -4,7 +4,9 @@ use super::answers::{
     Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, entry_views, posting_views,
 };
 use super::lookup::find_with_position;
-use super::position::{Freshness, catch_up, stamped, wait_for_position, wait_for_time};
+use super::position::{
+    Freshness, catch_up, check_not_lost, history_of, read_history, stamped, wait_for_position, wait_for_time,
+};
 use super::{find_own_account, owner_of, problems, requests};
 use crate::api::fields::{Fields, Time};
 use crate::api::guard::Trader;
@@ -272,15 +274,15 @@ pub(in crate::api) async fn history(
     };
     let (postings, next) = read_files(move || {
         let is_behind = |number: u64, posting: &Posting| number >= before || { posting.at } >= period.end;
-        let found = past.newest(&is_behind, period.start, limit + 1)?;
+        let found = past.newest(&is_behind, period.start, limit)?;
         charge_search(&app, trader, past.log.records_read());
-        let next = (found.len() > limit).then(|| found[limit - 1].0.to_string());
-        let page: Vec<_> = found.into_iter().take(limit).map(|(_, posting)| posting).collect();
+        let next = found.next.map(|next| next.to_string());
+        let page: Vec<_> = found.records.into_iter().map(|(_, posting)| posting).collect();
         Ok((posting_views(&app, &page)?, next))
     })
     .await?;
     let answer = match format {
-        Format::Json => json(&Postings { postings, next, moved_to }),
+        Format::Json => json(&Postings { postings, next, history: None, moved_to }),
         Format::Csv => csv::response("history", &PostingView::COLUMNS, &postings, next),
     };
     Ok(stamped(answer, position))
@@ -299,10 +301,13 @@ pub(in crate::api) async fn history(
         ("include" = Option<String>, Query, description = "`all` adds the deposits, withdrawals and trades of numbered accounts", pattern = "^all$"),
         ("limit" = Option<u64>, Query, description = "about how many; those of one moment are never divided", minimum = 1, maximum = 1000),
         Freshness,
+        ("history" = Option<String>, Query, description = "the `history` of the page or message that `after` is from", pattern = "^[0-9a-fA-F]{16}$"),
     ),
     responses(
         (status = 200, description = "the oldest first; `next` is `after` of the next page, and may follow an empty one", body = Postings, headers(("Lockstep-Seq" = String, description = "the position of the log that it shows"))),
         (status = 404, description = "no account of this key's owner", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the position was lost in a restore", body = Problem, content_type = "application/problem+json"),
+        (status = 410, description = "some of these postings are no longer kept", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
@@ -323,14 +328,22 @@ pub(in crate::api) async fn postings(
     let reference = requests::reference(&mut fields)?.map(|reference| reference.bytes);
     let has_all = includes_all(&mut fields)? && code.is_none() && reference.is_none();
     let (name, freshness) = (fields.text("account")?, Freshness::read(&mut fields)?);
+    let read_in = read_history(&mut fields)?;
     fields.finish()?;
     freshness.wait(&app, trader).await?;
-    let (statement, index, account, position) = {
+    check_not_lost(&app, trader, after.0, read_in).await?;
+    let (statement, index, account, position, history) = {
         let state = app.state();
         let (owner, account) =
             (owner_of(&state, trader), name.map(|name| own_account(&state, trader, &name)).transpose()?);
         let index = reference.and_then(|reference| state.wallet.search_reference(owner, reference));
-        (Statement::of(&state.history, owner, has_all), index, account, state.place.outbound)
+        (
+            Statement::of(&state.history, owner, has_all),
+            index,
+            account,
+            state.place.outbound,
+            history_of(&state),
+        )
     };
     let is_of_account = move |of: AccountId| account.is_none_or(|account| of == account);
     let matches = move |posting: &Posting| {
@@ -347,7 +360,7 @@ pub(in crate::api) async fn postings(
         };
         charge_search(&app, trader, statement.records_read());
         let next = found.has_more.then(|| found.last.to_string());
-        Ok(Postings { postings: entry_views(&app, &found)?, next, moved_to: None })
+        Ok(Postings { postings: entry_views(&app, &found)?, next, history, moved_to: None })
     });
     Ok(stamped(json(&page.await?), position))
 }

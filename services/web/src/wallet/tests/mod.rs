@@ -5,7 +5,9 @@
 mod damage;
 mod released;
 mod restarts;
+mod retention;
 
+use super::postings::postings_after;
 use super::*;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -167,7 +169,7 @@ fn the_history_is_read_page_by_page_and_in_the_order_of_the_log() {
     let past = AccountPast { log, chains };
     let (mut before, mut events) = (u64::MAX, Vec::new());
     loop {
-        let page = past.newest(&|number, _| number >= before, Nanos(0), 7).unwrap();
+        let page = past.newest(&|number, _| number >= before, Nanos(0), 7).unwrap().records;
         let Some((last, _)) = page.last() else { break };
         before = *last;
         events.extend(page.iter().map(|(_, posting)| { posting.event }.0));

@@ -238,7 +238,13 @@ impl BinaryClient {
             let (side, ticks) = (*self.random.pick(Side::ALL), self.random.below(40) as i64);
             let terms =
                 OrderTerms::limit(ABC, side, Price(9_900 + 5 * ticks), Qty(self.random.between(1, 20)));
-            NewOrder { on_behalf_of, ..NewOrder::new(id.as_str(), terms) }.into()
+            let order = NewOrder { on_behalf_of, ..NewOrder::new(id.as_str(), terms) }.into();
+            // No trading day ends in a run, so a dated order must fare like any other, also when it is resent.
+            if ticks % 4 == 0 {
+                client::Request::Dated { first_attempt: Nanos(0), request: Box::new(order) }
+            } else {
+                order
+            }
         };
         self.unanswered.insert(id.clone());
         self.session.request(now, request, vec![id]);

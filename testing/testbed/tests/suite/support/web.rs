@@ -72,11 +72,21 @@ impl HttpClient {
         key: Option<&str>,
         body: &str,
     ) -> std::io::Result<Response> {
+        self.try_with_header(method, path, key.map(|key| ("Idempotency-Key", key)), body)
+    }
+
+    pub(crate) fn try_with_header(
+        &self,
+        method: &str,
+        path: &str,
+        extra: Option<(&str, &str)>,
+        body: &str,
+    ) -> std::io::Result<Response> {
         let mut stream = TcpStream::connect(self.address)?;
         stream.set_read_timeout(Some(PATIENCE))?;
         let bearer = self.token.as_ref().map(|token| format!("Authorization: Bearer {token}\r\n"));
-        let key = key.map(|key| format!("Idempotency-Key: {key}\r\n"));
-        let more = bearer.unwrap_or_default() + key.unwrap_or_default().as_str();
+        let extra = extra.map(|(name, value)| format!("{name}: {value}\r\n"));
+        let more = bearer.unwrap_or_default() + extra.unwrap_or_default().as_str();
         let length = body.len();
         let head = format!(
             "{method} {path} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n{more}\r\n",

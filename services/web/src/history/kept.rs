@@ -1,0 +1,136 @@
+//! The records that outlive the removal of a log's beginning, because questions about the present need them.
+//!
+//! They are in a file beside the log, in the order of their numbers. An entry is a record's number, the reasons to
+//! keep it, the record and a CRC-32. The last entry is the *anchor*: a copy of the first record that stayed in the
+//! log. The file counts only while the log has that same record, so the file of another history is ignored.
+
+use super::{CheckedFile, LogView, Record, view};
+use market::archived;
+use std::fs::File;
+use std::io::{self, BufWriter, Write as _};
+use std::marker::PhantomData;
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+
+/// Begins the name of the file. The digit is the version of its format.
+const PREFIX: &str = "kept1-";
+/// Marks the anchor. Without it, a file that was cut off between two entries would pass for a whole one.
+const ANCHOR: u8 = 0x80;
+/// In the anchor: every removed record was examined. Releases up to 0.3 removed records without keeping any.
+const COMPLETE: u8 = 1;
+
+/// An entry of the file.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Kept<R> {
+    pub(crate) number: u64,
+    /// Up to seven flags that the owner of the log defines.
+    pub(crate) reasons: u8,
+    pub(crate) record: R,
+}
+
+impl<R: Record> Kept<R> {
+    const LEN: usize = 8 + 1 + size_of::<R>() + 4;
+
+    fn encode(&self) -> Vec<u8> {
+        let mut bytes = [&self.number.to_le_bytes()[..], &[self.reasons], self.record.as_bytes()].concat();
+        bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
+        bytes
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        let (content, _) = bytes
+            .split_last_chunk()
+            .filter(|(content, sum)| crc32fast::hash(content).to_le_bytes() == **sum)?;
+        let (number, rest) = content.split_first_chunk()?;
+        let (&reasons, record) = rest.split_first()?;
+        Some(Self { number: u64::from_le_bytes(*number), reasons, record: view::read(record)? })
+    }
+}
+
+fn path_beside(log: &CheckedFile) -> PathBuf {
+    log.path.with_file_name(format!("{PREFIX}{}", log.path.file_name().unwrap_or_default().display()))
+}
+
+/// The open file of one log.
+#[derive(Debug)]
+pub(crate) struct KeptRecords<'a, R> {
+    log: &'a CheckedFile,
+    file: File,
+    /// The number of entries before the anchor.
+    pub(crate) count: u64,
+    /// The records before this number were examined.
+    pub(crate) anchor: u64,
+    /// Whether no record was removed without being examined.
+    pub(crate) is_complete: bool,
+    record: PhantomData<R>,
+}
+
+impl<'a, R: Record> KeptRecords<'a, R> {
+    /// Opens the file of a log. Returns `None` if nothing was removed from the log, or nothing was kept.
+    pub(crate) fn of(view: &'a LogView<R>) -> io::Result<Option<Self>> {
+        let Some(log) = view.file.as_ref().filter(|_| view.begin() > view.first) else { return Ok(None) };
+        let file = match File::open(path_beside(log)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+            file => file?,
+        };
+        let count = (file.metadata()?.len() / Kept::<R>::LEN as u64).saturating_sub(1);
+        let kept = Self { log, file, count, anchor: 0, is_complete: false, record: PhantomData };
+        let Kept { number: anchor, reasons, record } = kept.entry(count)?;
+        let belongs_to_log = view.get(anchor)?.is_some_and(|own| own.as_bytes() == record.as_bytes());
+        Ok(belongs_to_log.then_some(Self { anchor, is_complete: reasons & COMPLETE != 0, ..kept }))
+    }
+
+    /// Reads an entry. Damage has the whole log rebuilt, after which retention writes this file anew.
+    pub(crate) fn entry(&self, index: u64) -> io::Result<Kept<R>> {
+        let (mut bytes, offset) = (vec![0; Kept::<R>::LEN], index * Kept::<R>::LEN as u64);
+        let entry = self.file.read_exact_at(&mut bytes, offset).ok().and_then(|()| Kept::decode(&bytes));
+        let entry = entry.filter(|entry| (entry.reasons & ANCHOR != 0) == (index == self.count));
+        entry.ok_or_else(|| self.log.report_damage(offset, &"an entry of its kept records cannot be read"))
+    }
+
+    /// The index of the first entry for which `is_reached` is true. It must be true for all later ones.
+    pub(crate) fn partition_point(&self, is_reached: impl Fn(&Kept<R>) -> bool) -> io::Result<u64> {
+        let (mut low, mut high) = (0, self.count);
+        while low < high {
+            let middle = low.midpoint(high);
+            (low, high) = if is_reached(&self.entry(middle)?) { (low, middle) } else { (middle + 1, high) };
+        }
+        Ok(low)
+    }
+
+    pub(super) fn find(&self, number: u64) -> io::Result<Option<R>> {
+        let entry = self.entry(self.partition_point(|entry| entry.number >= number)?)?;
+        Ok((entry.number == number).then_some(entry.record))
+    }
+}
+
+impl<R: Record> LogView<R> {
+    /// The latest record up to `number` with which the file can begin. Only whole blocks can be removed.
+    pub(crate) fn possible_beginning(&self, number: u64) -> u64 {
+        let len = size_of::<R>() as u64;
+        (number.min(self.written.saturating_sub(1)) * len / archived::BLOCK_LEN * archived::BLOCK_LEN)
+            .div_ceil(len)
+    }
+
+    /// Removes the records before `anchor`, once `entries` are safely on disk in place of the earlier ones.
+    pub(crate) fn remove_all_but(
+        &self,
+        entries: impl Iterator<Item = io::Result<Kept<R>>>,
+        anchor: u64,
+        is_complete: bool,
+    ) -> io::Result<()> {
+        let Some(log) = &self.file else { return Ok(()) };
+        let (path, reasons) = (path_beside(log), ANCHOR | if is_complete { COMPLETE } else { 0 });
+        let aside = path.with_extension("new");
+        let mut file = BufWriter::new(File::create(&aside)?);
+        for entry in
+            entries.chain([self.require(anchor).map(|record| Kept { number: anchor, reasons, record })])
+        {
+            file.write_all(&entry?.encode())?;
+        }
+        file.into_inner()?.sync_all()?;
+        std::fs::rename(aside, &path)?;
+        File::open(path.with_file_name("."))?.sync_all()?;
+        archived::remove_beginning(&log.path, anchor * size_of::<R>() as u64)
+    }
+}

@@ -80,7 +80,8 @@ pub(super) enum Request {
     TakeLead,
     /// Sent by a supervisor with a new store. Releases up to 0.3 close the connection at this request.
     Standing,
-    /// Asks for the digest of this many applied records. Releases up to 0.3 close the connection.
+    /// Asks the peer for a hash of its first N applied records, to detect logs that have diverged. Releases up
+    /// to 0.3 do not know this request, and close the connection.
     Digest(usize),
 }
 

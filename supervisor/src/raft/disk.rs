@@ -31,7 +31,8 @@ pub(super) mod meta {
     pub(in super::super) const LAST_APPLIED: &str = "last applied";
     pub(in super::super) const MEMBERSHIP: &str = "membership";
     pub(in super::super) const SNAPSHOT: &str = "snapshot";
-    /// Present from the creation of the store until the supervisor has joined the others.
+    /// This key is set when the store is created, and removed once the supervisor has joined its peers. It is
+    /// stored so that a restart cannot lift the restrictions on the vote of a supervisor that lost its log.
     pub(in super::super) const IS_NEW: &str = "is new";
     pub(super) const FORMAT: &str = "format";
     pub(super) const CLUSTER: &str = "cluster";

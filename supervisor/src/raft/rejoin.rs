@@ -146,7 +146,8 @@ fn rank(vote: Vote) -> (u64, u64) {
     (vote.leader_id.term, vote.leader_id.node_id)
 }
 
-/// Prepares the directory at a start, and returns whether a restore has left it and nothing has used it since.
+/// Removes any earlier waiver when the supervisor starts. Returns true if the directory comes straight from a
+/// restore, which means that this supervisor has never voted in the restored cluster.
 pub(super) fn prepare(directory: &Path, stage: &Stage, lineage: Option<Lineage>) -> io::Result<bool> {
     Waiver::remove(directory)?;
     if lineage.is_none() || *stage == Stage::Joined {

@@ -66,7 +66,8 @@ pub(crate) struct KeptRecords<'a, R> {
 }
 
 impl<'a, R: Record> KeptRecords<'a, R> {
-    /// Opens the file of a log. Returns `None` if nothing was removed from the log, or nothing was kept.
+    /// Opens the file with the records that retention has kept from the removed part of this log. Returns `None`
+    /// if retention has removed nothing, or has kept nothing.
     pub(crate) fn of(view: &'a LogView<R>) -> io::Result<Option<Self>> {
         let Some(log) = view.file.as_ref().filter(|_| view.begin() > view.first) else { return Ok(None) };
         let file = match File::open(path_beside(log)) {

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::io;
 use wire::{AccountId, Nanos, Outbound, ParticipantId};
 
-/// The last removed posting of a balance, which gives that balance until its next posting.
+/// The newest posting of a balance among those that retention removes. It is kept so that the past balances of
+/// an idle account can still be queried.
 const LAST_OF_BALANCE: u8 = 1;
 /// A hold that is open, or whose end is retained. A retry of its post or void is compared with it.
 const OPEN_HOLD: u8 = 2;

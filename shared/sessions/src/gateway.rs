@@ -1,4 +1,6 @@
-//! The frontend of every service. It keeps no session: a connection only carries messages to the log, and their answers back.
+//! The gateway frontend that all services share. It forwards client messages to the log and routes the
+//! responses back. Sessions live in the replicated state rather than here, so a client can retry through any
+//! gateway.
 
 use crate::protocol::{self, COMMAND_KIND, Head, Kind, Malformed, MessageReader};
 use crate::publications::{Gone, Publications};
@@ -14,11 +16,12 @@ use std::ops::RangeInclusive;
 use wire::{AttachmentKind, Event, FrameError, Nanos, NodeId, Outbound, Rules};
 use zerocopy::IntoBytes;
 
-/// The messages of a connection without an answer. Their replies fit into what a gateway keeps for a slow reader.
+/// The maximum number of unanswered messages per connection. This many replies fit into the send buffer that
+/// a gateway allows a slow reader.
 pub(crate) const MAX_IN_FLIGHT: usize = 1_024;
 /// The time between two heartbeats to followers.
 const HEARTBEAT_INTERVAL: Nanos = Nanos::from_millis(250);
-/// A connection that does not follow is closed after so long without a message.
+/// A connection without a subscription is closed after this long without a message.
 pub(crate) const IDLE_TIMEOUT: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 #[derive(Debug, Default)]
@@ -30,18 +33,18 @@ struct Connection {
     is_blocked: bool,
 }
 
-/// A service's part of a gateway.
+/// The gateway frontend for a service: it handles client connections and subscriptions.
 pub struct ServiceFrontend {
     commands: CommandSender,
     connections: BTreeMap<ConnectionId, Connection>,
-    /// The commands without an answer, by their numbers.
+    /// The command number and originating connection of each unanswered command, oldest first.
     unanswered: VecDeque<(u64, ConnectionId)>,
     /// The connections with something to send.
     ready: BTreeSet<ConnectionId>,
-    /// The next publication of each connection that follows.
+    /// The next publication number to send on each subscribed connection.
     followers: BTreeMap<ConnectionId, u64>,
     publications: Publications,
-    /// Publications have arrived in this cycle.
+    /// Whether publications arrived in this duty cycle.
     has_news: bool,
     restrictions: Restrictions,
     is_open: bool,
@@ -52,13 +55,13 @@ pub struct ServiceFrontend {
 }
 
 impl ServiceFrontend {
-    /// The frontend of this gateway.
+    /// Creates the frontend for the gateway `node` from the configuration.
     #[must_use]
     pub fn of(configuration: &Configuration, node: &NodeEntry) -> Self {
         Self::new(node.id, configuration.rings.commands as u64)
     }
 
-    /// One with at most `limit` commands in flight.
+    /// Creates a frontend that allows at most `limit` commands in flight.
     #[must_use]
     pub fn new(gateway: NodeId, limit: u64) -> Self {
         Self {
@@ -116,7 +119,7 @@ impl ServiceFrontend {
         Ok(())
     }
 
-    /// Sends what waits, and the error if there is one.
+    /// Sends the connection's pending output and `error`, if any, then closes the connection.
     fn disconnect(&mut self, id: ConnectionId, error: Option<&str>, out: Out<'_>) {
         self.followers.remove(&id);
         let mut unsent = self.connections.remove(&id).unwrap_or_default().unsent;
@@ -131,7 +134,8 @@ impl ServiceFrontend {
 
     fn handle_heartbeat(&mut self, now: Nanos, out: Out<'_>) {
         self.heartbeat_at = now.next_period(HEARTBEAT_INTERVAL);
-        // Followers leave a gateway that is silent, as one must be that has lost the cluster.
+        // An overloaded gateway may have lost contact with the cluster. Suppress its heartbeats, so that
+        // subscribers time out and switch to another gateway.
         let is_healthy = self.commands.admission.overload().is_none();
         let mut idle = Vec::new();
         for (&id, connection) in &mut self.connections {
@@ -173,7 +177,7 @@ impl ServiceFrontend {
     }
 }
 
-/// The last publication before a snapshot.
+/// Returns the number of the last publication that the snapshot covers.
 fn last_publication(snapshot: &SnapshotMetadata) -> Result<u64, FrameError> {
     let (event, _) = protocol::read_event(&Event::read(snapshot.definitions())?)?;
     Ok(event.head.number.saturating_sub(1))
@@ -246,7 +250,7 @@ impl Frontend for ServiceFrontend {
 
     fn set_restrictions(&mut self, now: Nanos, restrictions: Restrictions, out: Out<'_>) {
         self.restrictions = restrictions;
-        // Clients repeat their requests at another gateway.
+        // When draining, simply disconnect all clients. They retry their requests at another gateway.
         if restrictions.is_drained {
             self.handle_shutdown(now, out);
         }

@@ -1,25 +1,28 @@
-//! Runs any [`Service`] on the cluster, and executes each request of a client once.
+//! Runs any [`Service`] on the cluster, and executes each client request once however often it is retried.
 //!
 //! | file | job |
 //! |---|---|
 //! | `service` | the trait that users implement |
-//! | `machine`, `table`, `timers` | the service in an engine, with the sessions and timers in its state |
-//! | `gateway`, `publications` | its frontend |
-//! | `protocol`, `schema` | its messages |
-//! | `client` | its clients, with and without I/O |
+//! | `machine`, `table`, `timers` | the replicated state: the service, client sessions and timers |
+//! | `gateway`, `publications` | the gateway frontend |
+//! | `protocol`, `schema` | the messages |
+//! | `client` | the clients, with and without I/O |
 //!
 //! # Invariants
 //!
-//! - A session has one request in flight. The state keeps its number and reply, so a repetition at any gateway gets the first reply.
-//! - Each command of a gateway has one reply event.
-//! - A call of the service that panics has no effect.
+//! - A session has at most one request in flight. The replicated state stores the session's last request
+//!   number and reply, so a retry through any gateway gets the original reply.
+//! - Every command from a gateway produces exactly one reply event.
+//! - A call into the service that panics has no effect.
 //!
 //! # Decisions
 //!
-//! - An engine has two copies of the service, and calls the second one after the first has returned. A panic is undone from the
-//!   second. Checkpoints for that would pause every request, and the engine's own way, a quarantine, waits for an operator.
-//! - A session's id is the number of the frame that opened it. So one that was evicted never returns, and its client learns that.
-//! - Publications are numbered like the reports of a session, which loggers can look up.
+//! - An engine keeps two copies of the service, and calls the second only after the first has returned. If
+//!   the first panics, it is restored from the second. Rolling back from checkpoints would stall all
+//!   requests, and the engine's usual response to a panic, a quarantine, needs an operator.
+//! - A session's id is the sequence number of the frame that opened it. An evicted session can therefore
+//!   never be recreated, and its client finds out about the eviction.
+//! - Publications are numbered like a session's reports, because loggers can already look those up.
 
 #![forbid(unsafe_code)]
 

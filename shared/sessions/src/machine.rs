@@ -1,4 +1,5 @@
-//! A service as the machine of an engine.
+//! Wraps a user's service in the state machine that an engine runs, adding request deduplication, timers and
+//! rollback after a panic.
 
 use crate::protocol::{self, COMMAND_KIND, EventBody, Head, Kind, Route};
 use crate::table::SessionTable;
@@ -24,11 +25,12 @@ pub struct ServiceMachine<S> {
     runner: Runner<S>,
 }
 
-/// Calls the service.
+/// Calls the service, applies the effects of each call, and rolls back calls that panic.
 #[derive(Default)]
 struct Runner<S> {
     service: S,
-    /// It gets only the calls that have returned from `service`.
+    /// A second copy of the service, used to roll back after a panic. It receives a call only after `service`
+    /// has completed that call without panicking.
     spare: S,
     state: RunnerState,
     context: Context,
@@ -81,7 +83,8 @@ impl<S: Service> Runner<S> {
             });
             return None;
         }
-        // If only this one panics, the service is not deterministic, and the engine stops.
+        // Repeat the call on the spare copy. A panic here is not caught: it means that the service is
+        // nondeterministic, so the engine must stop.
         context.begin(now, state.version);
         call(spare, context);
         for &(id, due) in &context.timers {
@@ -102,7 +105,8 @@ impl<S: Service> Runner<S> {
 }
 
 impl<S: Service> ServiceMachine<S> {
-    /// A skipped frame does not reach the service.
+    /// Executes one frame. If `is_skipped`, sessions are still updated but the service is not called, and a
+    /// new request is answered as failed.
     fn execute(
         &mut self,
         frame: &Frame<'_>,
@@ -207,7 +211,7 @@ impl<S: Service> Machine for ServiceMachine<S> {
     }
 
     fn snapshot(&self, to: &mut impl Write) -> io::Result<()> {
-        // Serializers write a few bytes at a time.
+        // Buffer the output, because serializers write a few bytes at a time.
         let mut to = io::BufWriter::new(to);
         bincode::serde::encode_into_std_write(
             (&self.sessions, &self.runner.state),

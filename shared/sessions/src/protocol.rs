@@ -1,5 +1,6 @@
-//! The messages of a service (`docs/internals/wire.md`). The same [`Head`] begins a message over TCP, and is the body of a command
-//! or an event, whose payload is an attachment.
+//! The messages of a service (`docs/internals/wire.md`). Over TCP, a message is a [`Head`] followed by a
+//! payload. In the log, the same head goes into the body of a command or event, and the payload becomes an
+//! attachment.
 
 use wire::event::{CopyOf, EVENT_HEADER_LEN, EventHeader, EventMetadata};
 use wire::{
@@ -8,21 +9,22 @@ use wire::{
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes, TryFromBytes};
 
-/// The most bytes of a request, reply or publication.
+/// The maximum size of a request, reply or publication.
 pub const MAX_BODY_BYTES: usize = 8_000;
-/// The kind of every command.
+/// The frame header `kind` that all service commands share.
 pub const COMMAND_KIND: u8 = 0x3F;
-/// The kind of every event.
+/// The event header `kind` that all service events share.
 const EVENT_KIND: u8 = 0xF0;
-/// Begins every head, and has the version of the protocol.
+/// The first bytes of every message head. The digit is the protocol version.
 const MAGIC: [u8; 3] = *b"LS1";
-/// The number of a report has 32 bits, so after this many publications the next session continues.
+/// Publications are stored as reports of a pseudo-session. Report numbers have only 32 bits, so numbering
+/// rolls over to the next session id after this many publications.
 pub(crate) const PUBLICATIONS_PER_SESSION: u64 = 1 << 31;
 
 const _: () =
     assert!(EVENT_HEADER_LEN + size_of::<EventBody>() + MAX_BODY_BYTES + 8 <= wire::MAX_MESSAGE_LEN);
 
-/// What a message is.
+/// The message type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, Immutable)]
 #[repr(u8)]
 pub enum Kind {
@@ -30,44 +32,45 @@ pub enum Kind {
     Open = 1,
     /// A request to the service.
     Request = 2,
-    /// A client gives up a session.
+    /// A client closes a session.
     Close = 3,
-    /// A client asks for the publications from `number` on; with 0, for new ones.
+    /// A client subscribes to publications starting at `number`, or to new ones only if `number` is 0.
     Follow = 4,
     /// The session is open.
     Opened = 16,
-    /// The request was executed, now or before.
+    /// The service's reply to a request. A retry gets the original reply.
     Reply = 17,
     /// The request made the service panic, and had no effect.
     Failed = 18,
     /// There is no such session, so this copy of the request was not executed.
     Expired = 19,
-    /// There is nothing to tell: the session is closed, or has executed a later request.
+    /// An acknowledgement without a reply: the session was closed, or has already executed a later request.
     Done = 20,
-    /// The gateway has not passed this copy on. Send it again.
+    /// The gateway did not forward this copy of the message. The client should retry.
     Busy = 21,
     /// The message cannot be served. The payload says why, and the connection is closed.
     Error = 22,
-    /// The publication with this number.
+    /// A publication, whose sequence number is in `number`.
     Publication = 23,
-    /// The next publication has this number.
+    /// Confirms a subscription and serves as its heartbeat. `number` is the next publication to be sent.
     Following = 24,
 }
 
-/// The fixed part of a message. An answer repeats session, token and number.
+/// The fixed-size header of a message. A response echoes the request's `session`, `token` and `number`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 pub struct Head {
     magic: [u8; 3],
-    /// What it is.
+    /// The message type.
     pub kind: Kind,
-    /// The bytes of the payload, over TCP.
+    /// The payload length in bytes. It is used only over TCP.
     length: u32,
     /// The session; 0 for none.
     pub session: u64,
-    /// A random number of the client, which tells its session from one with the same id in a restored log.
+    /// A random value chosen by the client. Session ids can be reused after the log is restored from a
+    /// backup, and the token tells such sessions apart.
     pub token: u64,
-    /// The number of a request in its session, or that of a publication. Both begin at 1.
+    /// A request's sequence number within its session, or a publication's sequence number. Both start at 1.
     pub number: u64,
 }
 
@@ -78,19 +81,19 @@ impl Head {
         Self { magic: MAGIC, kind, length: 0, session: 0, token: 0, number }
     }
 
-    /// The same in this session.
+    /// Returns this head with the given session id and token.
     #[must_use]
     pub const fn in_session(self, session: u64, token: u64) -> Self {
         Self { session, token, ..self }
     }
 
-    /// The head of an answer to it.
+    /// Returns the head for a response to this message.
     #[must_use]
     pub const fn answer(self, kind: Kind) -> Self {
         Self { kind, length: 0, ..self }
     }
 
-    /// Appends a message for TCP.
+    /// Appends this head and `payload` to `to`, in the format used over TCP.
     pub fn write(self, payload: &[u8], to: &mut Vec<u8>) {
         to.extend_from_slice(
             Self { length: u32::try_from(payload.len()).unwrap_or(u32::MAX), ..self }.as_bytes(),
@@ -104,13 +107,13 @@ impl Head {
     }
 }
 
-/// Why bytes from a connection are no message.
+/// Why received bytes are not a valid message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Malformed {
-    /// They have no valid head.
+    /// The bytes do not start with a valid head.
     #[error("the message is not in the protocol of a Lockstep service: check the address")]
     OtherProtocol,
-    /// The payload has so many bytes.
+    /// The payload exceeds the size limit. The value is its length in bytes.
     #[error("a message of {0} bytes is too large: the limit is {MAX_BODY_BYTES}")]
     TooLarge(usize),
 }
@@ -123,7 +126,7 @@ pub struct MessageReader {
 }
 
 impl MessageReader {
-    /// Takes received bytes.
+    /// Appends received bytes to the buffer.
     pub fn extend(&mut self, bytes: &[u8]) {
         self.bytes.drain(..std::mem::take(&mut self.read));
         self.bytes.extend_from_slice(bytes);
@@ -147,7 +150,7 @@ impl MessageReader {
     }
 }
 
-/// The command of a gateway that an event answers; zero in a publication.
+/// Identifies the gateway command that an event responds to. All fields are zero in a publication.
 #[derive(Clone, Copy, Debug, Default, FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 pub(crate) struct Route {
@@ -174,7 +177,7 @@ impl Route {
 #[repr(C)]
 pub struct EventBody {
     pub(crate) route: Route,
-    /// What clients get.
+    /// The head that the gateway forwards to clients.
     pub head: Head,
 }
 
@@ -207,7 +210,7 @@ impl EventBody {
     }
 }
 
-/// The message in a command.
+/// Decodes the head and payload of a service command.
 pub fn read_command<'a>(frame: &Frame<'a>) -> Result<(Head, &'a [u8]), FrameError> {
     let (head, payload) = read::<Head>(COMMAND_KIND, frame.header().kind, frame.parts())?;
     if head.is_command() {
@@ -217,7 +220,7 @@ pub fn read_command<'a>(frame: &Frame<'a>) -> Result<(Head, &'a [u8]), FrameErro
     }
 }
 
-/// The message in an event.
+/// Decodes the body and payload of a service event.
 pub fn read_event<'a>(event: &Event<'a>) -> Result<(EventBody, &'a [u8]), FrameError> {
     read(EVENT_KIND, event.header().kind, event.parts())
 }
@@ -234,7 +237,7 @@ fn read<'a, B: TryFromBytes>(
     Ok((body, attachments.get(AttachmentKind::Payload).unwrap_or_default()))
 }
 
-/// The session and the report under which loggers find a publication.
+/// Maps a publication number to the session id and report number under which loggers look it up.
 pub(crate) fn address_of(publication: u64) -> (SessionId, ReportSeq) {
     let before = publication - 1;
     (

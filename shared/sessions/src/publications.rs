@@ -1,17 +1,19 @@
-//! What a gateway sends to the clients that follow a service: recent publications from its memory, earlier ones from the loggers.
+//! Serves publications to a gateway's subscribers. Recent publications come from memory, and older ones are
+//! fetched from the loggers.
 
 use crate::protocol::{self, Head, Kind, PUBLICATIONS_PER_SESSION};
 use archive::{FetchedReports, ReportRange};
 use std::collections::{BTreeMap, VecDeque};
 use wire::{Event, FrameError, ReportSeq, prelude};
 
-/// The publications that are kept.
+/// How many of the latest publications are kept in memory.
 const RECENT: usize = 4_096;
-/// The publications of one fetch. Fetches begin at its multiples, so that followers share them.
+/// The number of publications per fetch. Fetches are aligned to this size, so that subscribers can share
+/// them.
 const PAGE: u64 = 4_096;
-/// The fetches that wait or are kept.
+/// The maximum number of fetches in flight, and also of cached pages.
 const MAX_PAGES: usize = 8;
-/// A follower gets so much in one cycle, so that a full socket is noticed in time.
+/// Limits the output to one subscriber per duty cycle, so that a full socket is noticed in time.
 const MAX_BURST_BYTES: usize = 256 << 10;
 
 const _: () = assert!(PUBLICATIONS_PER_SESSION.is_multiple_of(PAGE));
@@ -19,7 +21,7 @@ const _: () = assert!(PUBLICATIONS_PER_SESSION.is_multiple_of(PAGE));
 /// Publications with consecutive numbers.
 #[derive(Debug, Default)]
 struct Run {
-    /// The number of the last one.
+    /// The number of the last publication in the run.
     last: u64,
     bodies: VecDeque<Box<[u8]>>,
 }
@@ -38,14 +40,14 @@ pub(crate) struct Gone;
 #[derive(Debug, Default)]
 pub(crate) struct Publications {
     recent: Run,
-    /// The ranges that were asked of the loggers, each with its first and last number.
+    /// Fetches in flight to the loggers, each with its first and last publication number.
     fetching: BTreeMap<ReportRange, (u64, u64)>,
-    /// What they have sent, oldest first, each with the first number that was asked for.
+    /// Cached pages from the loggers, oldest first, each with the first publication number requested.
     pages: VecDeque<(u64, Run)>,
 }
 
 impl Publications {
-    /// For a gateway that begins after this publication.
+    /// Creates an empty cache for a gateway that starts after publication `last`.
     pub(crate) fn after(last: u64) -> Self {
         Self { recent: Run { last, ..Run::default() }, ..Self::default() }
     }
@@ -55,7 +57,7 @@ impl Publications {
     }
 
     pub(crate) fn push(&mut self, number: u64, body: &[u8]) {
-        // Only an engine that was wrong numbers otherwise.
+        // Numbers are consecutive unless an engine was faulty. Lookups rely on that, so drop the cache.
         if number != self.next() {
             self.recent.bodies.clear();
         }
@@ -66,14 +68,16 @@ impl Publications {
         self.recent.last = number;
     }
 
-    /// Appends the publications from `next` on that are at hand, and advances it. Returns what to fetch.
+    /// Appends the cached publications starting at `next` to `to`, and advances `next`. On a cache miss,
+    /// returns the range to fetch from the loggers if a new fetch should start.
     pub(crate) fn write(&mut self, next: &mut u64, to: &mut Vec<u8>) -> Result<Option<ReportRange>, Gone> {
         while *next <= self.recent.last && to.len() < MAX_BURST_BYTES {
             let body = match self.recent.get(*next) {
                 Some(body) => body,
                 None => match self.pages.iter().position(|(first, run)| (*first..=run.last).contains(next)) {
                     Some(page) if self.pages[page].1.get(*next).is_none() => {
-                        // Another logger may have it when the client asks again.
+                        // Evict the incomplete page, because another logger may have the publication when the
+                        // client retries.
                         self.pages.remove(page);
                         return Err(Gone);
                     }
@@ -103,7 +107,8 @@ impl Publications {
     pub(crate) fn handle_fetched(&mut self, fetched: &FetchedReports) -> Result<(), FrameError> {
         let Some((first, last)) = self.fetching.remove(&fetched.wanted) else { return Ok(()) };
         let mut run = Run { last, ..Run::default() };
-        // From the last one back, since a journal may lack its beginning.
+        // Build the run backwards from `last`, because the logger's journal may no longer hold the start of
+        // the range.
         for bytes in prelude::messages(&fetched.events).collect::<Vec<_>>().into_iter().rev() {
             let (event, body) = protocol::read_event(&Event::read(bytes)?)?;
             if event.head.number + run.bodies.len() as u64 == last {

@@ -1,4 +1,4 @@
-//! The messages of a service, for sequencers, supervisors and `log dump`.
+//! Validates and formats a service's messages for sequencers, supervisors and `log dump`.
 
 use crate::Service;
 use crate::protocol::{self, COMMAND_KIND, Head};

@@ -1,45 +1,50 @@
-//! What a user implements.
+//! The [`Service`] trait that users implement, and the [`Context`] passed to its calls.
 
 use crate::MAX_BODY_BYTES;
 use std::io::{self, Read, Write};
 use std::time::Duration;
 use wire::Nanos;
 
-/// A replicated state machine. It begins as its default.
+/// A replicated state machine whose initial state is its `Default` value.
 ///
-/// Every engine calls it with the same requests in the same order, also before they are committed, and more than once. So it must be
-/// deterministic and have no side effects: no clock but [`Context::now`], no random numbers, no I/O, and no iteration over a `HashMap`.
+/// Every engine calls the service with the same requests in the same order. A request can be executed before
+/// it commits, and more than once. The service must therefore be deterministic and free of side effects: no
+/// clock except [`Context::now`], no random numbers, no I/O, and no iteration over a `HashMap`.
 ///
-/// A call that panics is undone, and its client gets an error.
+/// A call that panics is rolled back, and its client gets an error.
 pub trait Service: Default + Send + 'static {
-    /// No other program opens the files of a cluster that runs it. It never changes.
+    /// Identifies the service, so that a different program cannot open its cluster's files. The name must
+    /// never change.
     const NAME: &'static str;
 
-    /// The newest version of its behaviour, from 1. Raise it when a request gets another outcome, and keep the former behaviour for
-    /// lower values of [`Context::version`]: the log is executed again after every restart.
+    /// The newest version of the service's behaviour, starting at 1. Increment it whenever a change alters
+    /// the outcome of a request. Keep the old behaviour for lower values of [`Context::version`], because the
+    /// log is replayed after every restart.
     const VERSION: u8 = 1;
 
     /// Executes a client's request.
     fn request(&mut self, context: &mut Context, body: &[u8]);
 
-    /// A [scheduled](Context::schedule) timer is due.
+    /// Called when a [scheduled](Context::schedule) timer is due.
     fn timer(&mut self, _context: &mut Context, _id: u64) {}
 
-    /// Writes the whole state. Equal states must give equal bytes. This runs in a forked child, so it must use no lock and no thread.
+    /// Writes the whole state. Equal states must give equal bytes. This runs in a forked child, so it must
+    /// use no lock and no thread.
     fn snapshot(&self, to: &mut impl Write) -> io::Result<()>;
 
-    /// The state that [`Service::snapshot`] has written, in this build or an earlier one.
+    /// Restores the state that [`Service::snapshot`] wrote, whether in this build or an earlier one.
     fn restore(from: &mut impl Read) -> io::Result<Self>;
 }
 
-/// The time and the effects of one call of a [`Service`]. Clients see the effects once its request is committed.
+/// Gives one call of a [`Service`] the current time, and collects the call's effects. Clients see the effects
+/// only once the request has committed.
 #[derive(Debug, Default)]
 pub struct Context {
     now: Nanos,
     version: u8,
     pub(crate) reply: Vec<u8>,
     pub(crate) publications: Vec<Vec<u8>>,
-    /// The timers that were set or cancelled, in this order.
+    /// Timer changes in call order: the timer id and its due time, or `None` for a cancellation.
     pub(crate) timers: Vec<(u64, Option<Nanos>)>,
 }
 
@@ -51,7 +56,8 @@ impl Context {
         self.timers.clear();
     }
 
-    /// The time of the log, since 1970 (UTC). Only the command `reset-time` takes it back, which the simulator also gives.
+    /// The log's current time, measured from the Unix epoch. It moves backwards only on the operator command
+    /// `reset-time`, which the simulator also issues.
     #[must_use]
     pub fn now(&self) -> Duration {
         Duration::from_nanos(self.now.0)
@@ -63,10 +69,11 @@ impl Context {
         self.version
     }
 
-    /// Sets the reply to this request, which is empty otherwise. A timer has no client to reply to.
+    /// Sets the reply to the current request. The default reply is empty. A reply set from a timer is
+    /// discarded.
     ///
     /// # Panics
-    /// If it has more than [`MAX_BODY_BYTES`].
+    /// If `body` is longer than [`MAX_BODY_BYTES`].
     #[track_caller]
     pub fn reply(&mut self, body: impl AsRef<[u8]>) {
         checked(body.as_ref()).clone_into(&mut self.reply);
@@ -75,15 +82,16 @@ impl Context {
     /// Sends a message to all clients that follow the service.
     ///
     /// # Panics
-    /// If it has more than [`MAX_BODY_BYTES`].
+    /// If `body` is longer than [`MAX_BODY_BYTES`].
     #[track_caller]
     pub fn publish(&mut self, body: impl AsRef<[u8]>) {
         self.publications.push(checked(body.as_ref()).to_vec());
     }
 
-    /// Has [`Service::timer`] called after this time, before any later request. It replaces a timer with the same id.
+    /// Schedules a call to [`Service::timer`] once `after` has elapsed, replacing any timer with the same id.
+    /// The timer fires before any request that is sequenced after its due time.
     pub fn schedule(&mut self, id: u64, after: Duration) {
-        // Not at once, or a timer that schedules itself would never let the next request in.
+        // Wait at least 1 ns. Otherwise a timer that reschedules itself would starve all requests.
         let after = u64::try_from(after.as_nanos()).unwrap_or(u64::MAX).max(1);
         self.timers.push((id, Some(self.now.saturating_add(Nanos(after)))));
     }

@@ -11,7 +11,7 @@ pub(crate) struct Timers {
 }
 
 impl Timers {
-    /// Sets a timer, or cancels it.
+    /// Sets a timer, or cancels it if `due` is `None`.
     pub(crate) fn set(&mut self, id: u64, due: Option<Nanos>) {
         if let Some(before) = self.by_id.remove(&id) {
             self.by_time.remove(&(before, id));
@@ -22,7 +22,7 @@ impl Timers {
         }
     }
 
-    /// Removes the first timer that is due. Those of the same time go by their ids.
+    /// Removes the earliest due timer and returns its id. Ties are broken by id.
     pub(crate) fn poll(&mut self, now: Nanos) -> Option<u64> {
         let &(_, id) = self.by_time.first().filter(|(due, _)| *due <= now)?;
         self.set(id, None);

@@ -1,11 +1,12 @@
-//! The clients that programs use.
+//! Blocking clients for sending requests to a service and subscribing to its publications.
 
 use super::socket::Connected;
 use super::{Error, Follower, Publication, Requester, Ticket};
 use std::time::Duration;
 use wire::Nanos;
 
-/// Longer than a failover with the default timeouts.
+/// How long to wait for a reply before switching gateways. This is longer than a failover takes with the
+/// default timeouts.
 const PATIENCE: Nanos = Nanos::from_millis(600);
 const DEFAULT_TIMEOUT: Nanos = Nanos(30 * Nanos::SECOND.0);
 
@@ -13,7 +14,8 @@ fn nanos(time: Duration) -> Nanos {
     Nanos(u64::try_from(time.as_nanos()).unwrap_or(u64::MAX))
 }
 
-/// Has each request executed once. It repeats a request, at other gateways too, until the reply comes.
+/// A blocking client of a service. It retries each request, switching gateways if necessary, until it gets a
+/// reply or times out. Retries never execute a request twice.
 #[derive(Debug)]
 pub struct Client {
     link: Connected<Requester>,
@@ -21,7 +23,8 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client of these gateways, each as `host:port`. It connects when it has to, and tries them in this order.
+    /// Creates a client for these gateways, each given as `host:port`. The client connects lazily and tries
+    /// the gateways in order.
     pub fn new(gateways: impl IntoIterator<Item = impl ToString>) -> Self {
         let gateways = gateways.into_iter().map(|gateway| gateway.to_string()).collect();
         Self {
@@ -30,7 +33,7 @@ impl Client {
         }
     }
 
-    /// Sets how long later requests are repeated: 30 seconds by default.
+    /// Sets how long subsequent requests are retried. The default is 30 seconds.
     pub fn set_timeout(&mut self, timeout: Duration) {
         self.timeout = nanos(timeout);
     }
@@ -46,14 +49,15 @@ impl Client {
         }
     }
 
-    /// Queues a request, which [`Client::receive`] sends. Up to 1,024 are in flight together, and may be executed in any order.
+    /// Queues a request, which [`Client::receive`] then sends. Up to 1,024 requests can be in flight at once,
+    /// and they may be executed in any order.
     pub fn submit(&mut self, body: impl AsRef<[u8]>) -> Ticket {
         let now = self.link.clock.now();
         self.link.disconnect_if_idle(now);
         self.link.core.submit(now, body.as_ref(), now.saturating_add(self.timeout))
     }
 
-    /// Waits for the outcome of any submitted request; `None` if all have had theirs.
+    /// Waits for the outcome of any submitted request. Returns `None` if no request is outstanding.
     pub fn receive(&mut self) -> Option<(Ticket, Result<Vec<u8>, Error>)> {
         loop {
             let outcome = self.link.core.poll();
@@ -64,13 +68,14 @@ impl Client {
         }
     }
 
-    /// Follows what the service publishes, from this number on. The first publication has the number 1.
+    /// Subscribes to the service's publications, starting at `number`. Publications are numbered from 1.
     #[must_use]
     pub fn follow_from(&self, number: u64) -> Subscription {
         Subscription(Connected::new(Follower::new(number.max(1)), self.link.gateways.clone()))
     }
 
-    /// Follows from now on: it misses nothing that a later request publishes.
+    /// Subscribes to new publications. The subscription includes everything published by requests that are
+    /// sent after this call returns.
     pub fn follow(&self) -> Result<Subscription, Error> {
         let mut link = Connected::new(Follower::new(0), self.link.gateways.clone());
         let deadline = link.clock.now().saturating_add(self.timeout);
@@ -88,17 +93,18 @@ impl Client {
 impl Drop for Client {
     fn drop(&mut self) {
         self.link.core.close_sessions();
-        // Sessions that stay open are evicted in the end.
+        // Best effort: the cluster eventually evicts sessions that are left open.
         let _ = self.link.flush();
     }
 }
 
-/// What a service publishes: each message once and in order, whichever gateways fail. As an iterator it waits, and never ends.
+/// A stream of a service's publications, delivered exactly once and in order even if gateways fail. The
+/// iterator blocks until the next publication, and never ends.
 #[derive(Debug)]
 pub struct Subscription(Connected<Follower>);
 
 impl Subscription {
-    /// The next publication; `None` if none comes in this time.
+    /// Waits up to `time` for the next publication. Returns `None` on timeout.
     pub fn next_within(&mut self, time: Duration) -> Option<Result<Publication, Error>> {
         let deadline = self.0.clock.now().saturating_add(nanos(time));
         let mut next = self.0.core.poll();

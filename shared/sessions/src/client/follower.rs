@@ -1,26 +1,26 @@
-//! Receives each publication once and in order, through any gateways.
+//! Receives each publication exactly once and in order, across gateway failovers.
 
 use super::{ClientCore, Error};
 use crate::protocol::{Head, Kind, MessageReader};
 use std::collections::VecDeque;
 use wire::Nanos;
 
-/// A gateway that misses four heartbeats is left.
+/// Switch gateways after this much silence, which is four missed heartbeats.
 const PATIENCE: Nanos = Nanos::SECOND;
 
 /// A message that the service has published.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publication {
-    /// Its number: from 1, without gaps.
+    /// The publication's sequence number. Numbers start at 1 and have no gaps.
     pub number: u64,
-    /// Its bytes.
+    /// The published bytes.
     pub body: Vec<u8>,
 }
 
-/// The publications of one client.
+/// The state of one subscription to a service's publications. It does no I/O.
 #[derive(Debug, Default)]
 pub struct Follower {
-    /// 0 until a gateway has named it.
+    /// The next expected publication number, or 0 until a gateway has reported where to start.
     next: u64,
     /// `None` without a usable connection.
     reader: Option<MessageReader>,
@@ -30,13 +30,14 @@ pub struct Follower {
 }
 
 impl Follower {
-    /// Follows from this number on; with 0, from the first one after it has connected.
+    /// Subscribes from publication number `from`. With 0, the subscription starts at the first publication
+    /// after connecting.
     #[must_use]
     pub fn new(from: u64) -> Self {
         Self { next: from, ..Self::default() }
     }
 
-    /// Whether the number of its first publication is known.
+    /// Whether the publication number at which the subscription starts is known yet.
     #[must_use]
     pub fn has_begun(&self) -> bool {
         self.next > 0

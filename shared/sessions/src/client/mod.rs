@@ -1,5 +1,5 @@
-//! The clients of a service. [`Client`] and [`Subscription`] block; they drive the cores [`Requester`] and [`Follower`], which do no
-//! I/O and also run in the simulator.
+//! The clients of a service. [`Client`] and [`Subscription`] block; they drive the cores [`Requester`] and
+//! [`Follower`], which do no I/O and also run in the simulator.
 
 mod blocking;
 mod follower;
@@ -13,11 +13,12 @@ pub use requester::{Requester, Ticket};
 use crate::MAX_BODY_BYTES;
 use wire::Nanos;
 
-/// Why there is no reply, or no publication. Only after [`Error::Unknown`] may a request have had an effect.
+/// Why a request or subscription failed. A failed request had no effect unless the error is
+/// [`Error::Unknown`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// The request has so many bytes.
+    /// The request exceeds the size limit. The value is its length in bytes.
     #[error("not executed: the request has {0} bytes, and the limit is {MAX_BODY_BYTES}. Split it")]
     TooLarge(usize),
     /// The service has panicked.
@@ -30,7 +31,7 @@ pub enum Error {
         "not executed: no gateway has accepted the request in time. Check the addresses and the cluster's `status`, and send it again"
     )]
     Unavailable,
-    /// The reply has not come in time, or the cluster has evicted it.
+    /// The request may have been executed: its reply timed out, or was evicted along with the session.
     #[error(
         "the request may have been executed, or may still be, but there is no reply. Read the state before you send it again"
     )]
@@ -42,18 +43,18 @@ pub enum Error {
 
 /// A client without I/O. Its driver keeps a connection to one gateway.
 pub trait ClientCore {
-    /// There is a new connection.
+    /// Called when the driver has established a new connection.
     fn handle_connected(&mut self, now: Nanos);
 
-    /// The connection is lost, or given up.
+    /// Called when the connection is lost or the driver closes it.
     fn handle_disconnected(&mut self);
 
-    /// Takes received bytes.
+    /// Processes bytes received from the gateway.
     fn handle_bytes(&mut self, now: Nanos, bytes: &[u8]);
 
-    /// Called every few milliseconds. Returns whether to give up the connection for one to the next gateway.
+    /// Called every few milliseconds. Returns `true` if the driver should switch to the next gateway.
     fn handle_time(&mut self, now: Nanos) -> bool;
 
-    /// The bytes to send. The driver takes them out.
+    /// The outgoing buffer. The driver drains it and sends the bytes.
     fn unsent(&mut self) -> &mut Vec<u8>;
 }

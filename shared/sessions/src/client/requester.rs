@@ -1,4 +1,5 @@
-//! Sends each request until it has a reply. Requests that are in flight together have a session each.
+//! Retries each request until it gets a reply or times out. A session allows only one request in flight, so
+//! each concurrent request uses its own session.
 
 use super::{ClientCore, Error};
 use crate::MAX_BODY_BYTES;
@@ -7,10 +8,10 @@ use crate::protocol::{Head, Kind, MessageReader};
 use std::collections::VecDeque;
 use wire::Nanos;
 
-/// The time between two repetitions of what a gateway was too busy for, and between two searches for timeouts.
+/// How often to check for timeouts and resend requests that a gateway rejected as `Busy`.
 const RETRY_INTERVAL: Nanos = Nanos::from_millis(5);
 
-/// Names a request of one client. The first one has the number 0.
+/// Identifies a request within one client. Tickets count up from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
@@ -19,47 +20,50 @@ struct Pending {
     ticket: Ticket,
     body: Vec<u8>,
     deadline: Nanos,
-    /// The copies that were sent and not rejected. Each may be executed.
+    /// How many copies of the request were sent and not rejected. While this is above zero, the request may
+    /// have been executed.
     copies: u32,
     needs_retry: bool,
 }
 
 #[derive(Debug, Default)]
 struct Slot {
-    /// 0 until it is open.
+    /// The session id, or 0 until the session is open.
     session: u64,
     number: u64,
     pending: Option<Pending>,
 }
 
-/// The requests of one client.
+/// Tracks and retries one client's outstanding requests. It does no I/O.
 #[derive(Debug, Default)]
 pub struct Requester {
-    /// That of the first slot; the others have the next ones.
+    /// The base session token: slot `i` uses `token + i`.
     token: u64,
     patience: Nanos,
     slots: Vec<Slot>,
     free: Vec<usize>,
-    /// Requests without a slot.
+    /// Requests that are waiting for a free slot.
     waiting: VecDeque<Pending>,
     finished: VecDeque<(Ticket, Result<Vec<u8>, Error>)>,
     tickets: u64,
     /// `None` without a usable connection.
     reader: Option<MessageReader>,
     unsent: Vec<u8>,
-    /// Since when it expects an answer from the log that has not come. A request that times out does not end this.
+    /// When the current wait for a response other than `Busy` began. A request timing out does not reset
+    /// this, so an unresponsive gateway is still detected.
     waits_since: Option<Nanos>,
     retry_at: Nanos,
 }
 
 impl Requester {
-    /// `token` must be random. It leaves a gateway that answers nothing for `patience`.
+    /// Creates a requester that switches gateways after waiting `patience` without a response. `token` must
+    /// be random.
     #[must_use]
     pub fn new(token: u64, patience: Nanos) -> Self {
         Self { token, patience, ..Self::default() }
     }
 
-    /// Takes a request, which is given up at `deadline`.
+    /// Queues a request, which times out at `deadline`.
     pub fn submit(&mut self, now: Nanos, body: &[u8], deadline: Nanos) -> Ticket {
         let ticket = Ticket(self.tickets);
         self.tickets += 1;
@@ -85,24 +89,25 @@ impl Requester {
         ticket
     }
 
-    /// The next outcome.
+    /// Returns the next finished request and its outcome.
     pub fn poll(&mut self) -> Option<(Ticket, Result<Vec<u8>, Error>)> {
         self.finished.pop_front()
     }
 
-    /// The outcome of this request, if it has one.
+    /// Removes and returns the outcome for `ticket`, if that request has finished.
     pub fn take(&mut self, ticket: Ticket) -> Option<Result<Vec<u8>, Error>> {
         let at = self.finished.iter().rposition(|(other, _)| *other == ticket)?;
         self.finished.remove(at).map(|(_, outcome)| outcome)
     }
 
-    /// Whether a request has no outcome yet.
+    /// Whether any request is still outstanding.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
         self.free.len() < self.slots.len()
     }
 
-    /// Gives up its unused sessions, so that they evict none of other clients.
+    /// Closes this client's idle sessions, so that they do not push other clients' sessions out of the
+    /// cluster's session table.
     pub fn close_sessions(&mut self) {
         for &index in &self.free {
             let session = std::mem::take(&mut self.slots[index].session);

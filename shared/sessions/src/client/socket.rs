@@ -1,4 +1,4 @@
-//! Drives a [`ClientCore`] over TCP, with one gateway after the other.
+//! Drives a [`ClientCore`] over TCP, failing over between gateways in round-robin order.
 
 use super::ClientCore;
 use crate::gateway::IDLE_TIMEOUT;
@@ -8,7 +8,7 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 use wire::Nanos;
 
-/// The longest wait for bytes, and the pause after all gateways have failed.
+/// The socket read timeout, and the backoff once every gateway has failed.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -42,7 +42,7 @@ impl<C: ClientCore> Connected<C> {
         }
     }
 
-    /// Sends what waits, and receives for a moment.
+    /// Sends pending output, waits briefly for input, and switches gateways if the core asks for it.
     pub(super) fn poll(&mut self) {
         let has_failed = self.exchange().is_err();
         self.used_at = self.clock.now();
@@ -59,7 +59,8 @@ impl<C: ClientCore> Connected<C> {
         }
     }
 
-    /// A request that is written to a connection which the gateway has closed would count as one that may have been executed.
+    /// Drops a connection that the gateway may have closed as idle. A request written to that dead connection
+    /// would otherwise count as possibly executed.
     pub(super) fn disconnect_if_idle(&mut self, now: Nanos) {
         if now.since(self.used_at).0 > IDLE_TIMEOUT.0 / 2 {
             self.disconnect();

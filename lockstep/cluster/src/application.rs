@@ -1,4 +1,4 @@
-//! A service as an application of the cluster.
+//! Adapts a user's service to the `Application` trait, through which the console starts each role.
 
 use anyhow::Context;
 use app::{Agenda, NoAgenda};

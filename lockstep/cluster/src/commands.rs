@@ -34,7 +34,8 @@ enum Command {
     Health(health::HealthArgs),
     #[command(flatten)]
     NodeWork(NodeCommand),
-    /// Activates a newer version of the service's behaviour. All running nodes must have it, and it cannot be undone.
+    /// Activates a newer version of the service's behaviour. All running nodes must have it, and it cannot be
+    /// undone.
     Rules {
         /// The version.
         #[arg(id = "VERSION")]
@@ -42,7 +43,8 @@ enum Command {
         #[command(flatten)]
         args: OperatorArgs,
     },
-    /// Resets the time of the log to the present, after wrong clocks have moved it ahead. Correct the clocks first.
+    /// Resets the time of the log to the present, after wrong clocks have moved it ahead. Correct the clocks
+    /// first.
     ResetTime(OperatorArgs),
     /// Has the engines take a snapshot now.
     Snapshot(loggers::SnapshotArgs),
@@ -69,7 +71,8 @@ enum Command {
     Approve(ApproveArgs),
 }
 
-/// The whole program of a service: its nodes, its operators' commands, and a client. `--help` lists them.
+/// The entry point for a service's binary. It provides subcommands to run nodes, operate the cluster and send
+/// client requests; `--help` lists them.
 #[must_use]
 pub fn main<S: Service>() -> ExitCode {
     run(&Hosted::<S>(PhantomData), |args| {

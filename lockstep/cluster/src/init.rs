@@ -1,4 +1,4 @@
-//! `init`: the configuration of a service's cluster.
+//! The `init` command, which writes the configuration for a service's cluster.
 
 use cluster::Schema;
 use cluster_console::init::ports::PortChooser;

@@ -19,7 +19,7 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// A client that begins with the nth gateway.
+    /// Creates a client that tries the `nth` gateway first.
     fn client(&self, schema: &'static dyn Schema, nth: usize) -> anyhow::Result<Client> {
         let configuration = Configuration::load_for(schema, &self.config)?;
         let gateways: Vec<_> = configuration
@@ -79,7 +79,7 @@ impl ClientCommand {
     }
 }
 
-/// Text stays as it is. Other bytes are escaped, so that they cannot control a terminal.
+/// Returns plain text unchanged, and escapes anything else so that it cannot send terminal control codes.
 fn printable(body: &[u8]) -> String {
     match str::from_utf8(body) {
         Ok(text) if !text.contains(char::is_control) => text.to_owned(),
@@ -129,7 +129,7 @@ impl LoadArgs {
         )?)
     }
 
-    /// Returns the number of replies, and the longest time between two.
+    /// Runs one load client. Returns its reply count and the longest gap between two replies.
     fn send(&self, mut client: Client, requests: &[String], clock: Clock) -> anyhow::Result<(u64, Nanos)> {
         let end = clock.now().saturating_add(Nanos(u64::from(self.seconds) * Nanos::SECOND.0));
         let mut requests = requests.iter().cycle();

@@ -19,15 +19,15 @@ use wire::operators::OperatorAction;
 use wire::{Event, Nanos};
 
 const POLL_INTERVAL: Nanos = Nanos::from_millis(5);
-/// Of a thousand requests, so many lose their connection right after they are sent.
+/// The chance, per mille, that a client drops its connection right after sending a request.
 const DROPPED_PER_MILLE: u32 = 15;
 
 type Outcome = Result<Vec<u8>, Error>;
 
-/// What the committed log has answered and published.
+/// The replies and publications in the committed log, against which the clients are checked.
 #[derive(Debug, Default)]
 pub(super) struct Record {
-    /// By the token of the session and the number of the request.
+    /// The committed outcome of each request, keyed by session token and request number.
     outcomes: BTreeMap<(u64, u64), Outcome>,
     publications: Vec<Vec<u8>>,
 }
@@ -43,10 +43,10 @@ struct Link {
 struct Caller {
     core: Requester,
     token: u64,
-    /// The requests that the core has numbered.
+    /// The request number that `core` gave the last finished request. Oversized requests get no number.
     numbered: u64,
     left: u32,
-    /// The number of its request in the run.
+    /// The index in `History::calls` of this caller's outstanding request.
     call: Option<usize>,
     send_at: Nanos,
     answered_at: Nanos,
@@ -63,15 +63,16 @@ impl Caller {
 pub(super) struct Clients<'a, S> {
     callers: Vec<Caller>,
     follower: Follower,
-    /// Those of the callers, and that of the follower.
+    /// One link per caller, then one for the follower.
     links: Vec<Link>,
     connections: Connection,
-    /// Faults between hosts are judged by the client of each host.
+    /// Pins each client to its gateway. Runs with network faults are judged by what the client of each host
+    /// observes.
     stay_with_host: bool,
     think_time: Nanos,
     sent: usize,
     received: u64,
-    /// Committed requests may be lost, so the history has ended.
+    /// Whether a fault may have lost committed requests. No more history is recorded after that.
     is_after_loss: bool,
     random: Random,
     requests: &'a Requests,
@@ -88,7 +89,7 @@ impl<'a, S: Service> Clients<'a, S> {
     ) -> Self {
         let mut links: Vec<_> =
             (0..=plan.clients).map(|gateway| Link { gateway, ..Link::default() }).collect();
-        // A late follower needs what gateways no longer have.
+        // Connect the follower late, to test fetching publications that gateways no longer hold.
         links[plan.clients].connect_at = random.time(Nanos(0), plan.fault_period);
         Self {
             callers: (0..plan.clients).map(|_| Caller::new(plan.requests, &mut random)).collect(),

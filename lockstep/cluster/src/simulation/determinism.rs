@@ -1,4 +1,4 @@
-//! Finds the first command at which a service is not deterministic, or at which its snapshot has lost something.
+//! Finds the first command that shows a service to be nondeterministic, or its snapshot to be incomplete.
 
 use app::{EventSink, Machine, Replica, RestoreError};
 use cluster::Schema;
@@ -8,7 +8,7 @@ use sim::history::{Verdict, broken};
 use std::rc::Rc;
 use wire::{Event, Frame};
 
-/// What a replica shows after a command.
+/// A replica's events and snapshot after one command.
 struct Outcome {
     events: Vec<Vec<u8>>,
     snapshot: Vec<u8>,
@@ -45,8 +45,9 @@ impl Outcome {
     }
 }
 
-/// Executes the log twice, and then once more with a restore before each command. That comes last, since a service that is not
-/// deterministic fails it too.
+/// Replays the log on two replicas and compares them. Then repeats the comparison while restoring one replica
+/// from a snapshot before each command. The snapshot check runs last because a nondeterministic service would
+/// fail it too.
 pub(super) fn check<S: Service>(log: &[Rc<[u8]>]) -> Verdict {
     compare::<S>(log, false)
         .map_err(|text| broken("determinism", format_args!("the service is not deterministic. {text}")))?;

@@ -1,8 +1,8 @@
-//! Runs a service in a simulated cluster, in an ordinary test: the real nodes and clients in virtual time, with faults of processes,
-//! networks, disks and clocks. A seed decides everything, so it repeats a run.
+//! Runs a service in a simulated cluster from an ordinary test. The real nodes and clients run in virtual
+//! time, with injected process, network, disk and clock faults. The same seed always reproduces the same run.
 //!
-//! Every run checks that replies and publications are those of one committed log, that the service is deterministic, and that its
-//! snapshot has all of its state.
+//! Every run checks that all replies and publications match a single committed log, that the service is
+//! deterministic, and that its snapshot captures all of its state.
 
 mod clients;
 mod determinism;
@@ -18,28 +18,28 @@ use std::marker::PhantomData;
 use std::ops::Range;
 use std::time::Duration;
 
-/// Names the seeds to run instead of those of the test: `7`, or `0..1000`.
+/// The environment variable that overrides a test's seeds, for example with `7` or `0..1000`.
 const SEEDS_VARIABLE: &str = "LOCKSTEP_SEEDS";
-/// If it is set, a run prints its faults and what the nodes log.
+/// If this environment variable is set, a run prints its injected faults and the nodes' log output.
 const TRACE_VARIABLE: &str = "LOCKSTEP_TRACE";
 
-/// A request as its client has seen it.
+/// A request and its outcome, as observed by the client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// The client, from 0. It sends one request at a time.
+    /// The zero-based index of the client. Each client sends one request at a time.
     pub client: usize,
     /// The request.
     pub request: Vec<u8>,
-    /// Its outcome.
+    /// The reply or error that the client received.
     pub reply: Result<Vec<u8>, Error>,
-    /// When it was sent, since the start of the run.
+    /// When the request was sent, measured from the start of the run.
     pub began: Duration,
-    /// When its outcome was known; [`Duration::MAX`] with [`Error::Unknown`].
+    /// When the client learned the outcome, or [`Duration::MAX`] if `reply` is [`Error::Unknown`].
     pub ended: Duration,
 }
 
-/// What the clients of a run have seen. It ends early if all hosts lose their power with `durability = "written"`, which may lose
-/// requests that had a reply.
+/// Everything that the clients observed in a run. The history ends early if all hosts lose power under
+/// `durability = "written"`, because acknowledged requests may then be lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct History {
@@ -55,13 +55,13 @@ pub struct History {
     "seed {seed}: {reason}\nRepeat it with {SEEDS_VARIABLE}={seed}; {TRACE_VARIABLE}=1 prints what happens."
 )]
 pub struct Failure {
-    /// Its seed.
+    /// The seed that reproduces the failure.
     pub seed: u64,
     /// What was wrong.
     pub reason: String,
 }
 
-/// A test that returns the error shows it with this.
+/// Delegates to `Display`, because the test harness prints a returned error with `Debug`.
 impl fmt::Debug for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -70,19 +70,21 @@ impl fmt::Debug for Failure {
 
 type Requests = dyn Fn(&mut Random, usize) -> Vec<u8>;
 
-/// A service with a workload.
+/// Runs the service `S` in a simulated cluster with generated requests.
 pub struct Simulator<S> {
     requests: Box<Requests>,
     service: PhantomData<S>,
 }
 
 impl<S: Service> Simulator<S> {
-    /// `request` makes the nth request of a run. A run has about a thousand, from two to four clients.
+    /// Creates a simulator that calls `request` to generate the nth request of a run. A run sends about a
+    /// thousand requests from two to four clients.
     pub fn new<B: Into<Vec<u8>>>(request: impl Fn(&mut Random, usize) -> B + 'static) -> Self {
         Self { requests: Box::new(move |random, nth| request(random, nth).into()), service: PhantomData }
     }
 
-    /// Runs these seeds, or those in the environment variable `LOCKSTEP_SEEDS`, and checks the history of each.
+    /// Runs these seeds, or those in the environment variable `LOCKSTEP_SEEDS`, and checks the history of
+    /// each.
     ///
     /// # Panics
     /// If that variable is neither a number nor a range.

@@ -1,4 +1,4 @@
-//! Requests, and what can become of them.
+//! The client's request, response, report and error types.
 
 use sbe::accounts::{AccountReport, AccountRequest};
 use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 macro_rules! requests {
     ($($name:ident,)*) => {
-        /// A request that is not for the ledger.
+        /// Any request other than a ledger operation.
         #[derive(Clone, Debug, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum Request {
@@ -26,7 +26,7 @@ macro_rules! requests {
             Markets(MarketsRequest),
             /// See [`DatedRequest`].
             Dated {
-                /// A time of the exchange that was known before the request was first sent.
+                /// An exchange timestamp that the caller obtained before it first sent the request.
                 first_attempt: wire::Nanos,
                 /// An order, a cancel, a replace or a mass cancel.
                 request: Box<Request>,
@@ -54,7 +54,7 @@ macro_rules! requests {
                 }
             }
 
-            /// The id that its answer has.
+            /// The request id that the response will echo, if this kind of request has one.
             pub(crate) fn id(&self) -> Option<&Text> {
                 match self {
                     $(Self::$name(request) => Some(&request.request_id),)*
@@ -80,7 +80,7 @@ requests!(
 );
 
 impl Request {
-    /// Whether it changes nothing.
+    /// Whether the request is read-only, and therefore always safe to resend.
     pub(crate) fn is_query(&self) -> bool {
         matches!(
             self,
@@ -98,7 +98,7 @@ impl Request {
 #[non_exhaustive]
 #[allow(clippy::large_enum_variant, reason = "the large variant is the usual one")]
 pub enum Answer {
-    /// The order was accepted, cancelled or replaced, or stands like this. Its fills are [`Report`]s.
+    /// The order's state after a new order, cancel, replace or status request. Fills arrive as [`Report`]s.
     Order(ExecutionReport),
     /// The engine has rejected the request.
     Rejected(RequestRejected),
@@ -110,7 +110,7 @@ pub enum Answer {
     OpenOrders(Vec<ExecutionReport>),
     /// The reference data that was asked for.
     ReferenceData(ReferenceData),
-    /// The terms of instruments that were asked for.
+    /// The requested trading parameters of instruments, such as tick tables and price bands.
     Markets(Markets),
     /// The balances and positions that were asked for.
     Account(AccountReport),
@@ -119,13 +119,14 @@ pub enum Answer {
 /// The ledger's answer to an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperationResult {
-    /// The result, or that of the first leg.
+    /// The operation's result, or the first leg's result if it has several legs.
     pub first: LedgerResult,
     /// The results of the other legs.
     pub further: Vec<LedgerResult>,
 }
 
-/// What the exchange reports to the session, each once and in order. Answers about orders are among them.
+/// A report from the exchange to this session, delivered exactly once and in order. Responses to order
+/// requests are also delivered as reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[allow(clippy::large_enum_variant, reason = "the large variant is the usual one")]
@@ -136,17 +137,19 @@ pub enum Report {
     Rejected(RequestRejected),
     /// A mass cancel is done.
     MassCancelled(MassCancelReport),
-    /// A mass quote is answered, or the protection has pulled the quotes.
+    /// The response to a mass quote, or a notice that quote protection has pulled the quotes.
     Quotes(QuoteReport),
-    /// A hold has expired, or money for another cluster has arrived or come back.
+    /// A hold has expired, or a cross-cluster transfer has arrived or been returned.
     HoldEnded(HoldEnded),
-    /// The exchange no longer has some reports before this point. Ask for the open orders.
+    /// Some earlier reports are missing because the exchange no longer has them. Request the open orders to
+    /// resynchronize.
     Gap,
-    /// The parties and the mark of the order in the next report.
+    /// The parties and short-sale marking of the order in the next report.
     Details(OrderDetails),
-    /// Why the next report about quotes has pulled or rejected some.
+    /// Explains why quote protection pulled or rejected quotes in the next quote report.
     Protection(ProtectionNotice),
-    /// With [`Config::follows_phases`](crate::Config::follows_phases): the phase of an instrument, after each logon and each change.
+    /// An instrument's trading phase, sent after each logon and on each change if
+    /// [`Config::follows_phases`](crate::Config::follows_phases) is set.
     Phase(PhaseChange),
 }
 
@@ -154,7 +157,7 @@ pub enum Report {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// A gateway, or this client, has refused it. Nothing was done.
+    /// A gateway or this client rejected the request. It was not executed.
     #[error("{text}")]
     Refused {
         /// With [`RejectCode::Busy`] the same request may be accepted later.
@@ -162,10 +165,10 @@ pub enum Error {
         /// The reason.
         text: Arc<str>,
     },
-    /// No gateway could take it in time, for this reason. Nothing was done.
+    /// The request could not be sent in time, for the given reason. It was not executed.
     #[error("the request was not sent: {0}")]
     NotSent(Arc<str>),
-    /// It was sent, and may have been executed.
+    /// The request was sent but got no response, so it may have been executed.
     #[error(
         "the exchange has not answered in time, and may have executed the request: send it again with the same id"
     )]

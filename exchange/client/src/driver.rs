@@ -1,4 +1,8 @@
-//! A [`Session`] in a task of tokio, and the handle through which a program uses it.
+//! Runs a [`Session`] in a tokio task, and provides the [`Client`] handle to it.
+//!
+//! The task owns the socket and reconnects to the next gateway whenever the connection ends. Handles pass
+//! requests to it over one channel, which preserves their order and lets ledger operations from different
+//! callers share a batch.
 
 use crate::session::nanos;
 use crate::{
@@ -16,13 +20,13 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, Sleep, sleep, timeout};
 use wire::{InstrumentId, Nanos};
 
-/// The time limit for a connection, with its TLS handshake.
+/// The timeout for connecting, including the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// The pause after an attempt that has not led to a session.
+/// The backoff after a connection attempt that did not complete a logon.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// A failed attempt is logged at once, and then after so many more.
+/// Rate-limits the warning about failed connection attempts, which repeats after this many failures.
 const LOG_EVERY_FAILURES: u32 = 100;
-/// Bytes of one read.
+/// The size of the read buffer.
 const READ_BYTES: usize = 64 << 10;
 
 type Results = Vec<Result<OperationResult, Error>>;
@@ -38,9 +42,10 @@ enum Ticket {
     Ledger(oneshot::Sender<Results>),
 }
 
-/// A session with the exchange. Clones share it. It ends with [`Client::close`], or when the last clone is dropped.
+/// A handle to a session with the exchange. Clones share the session, which ends on [`Client::close`] or when
+/// the last clone is dropped.
 ///
-/// A request is queued when its method returns, in the order of the calls, whether or not its future is awaited.
+/// Requests are queued in call order as soon as their method returns, even if the future is never awaited.
 #[derive(Clone, Debug)]
 pub struct Client {
     commands: mpsc::UnboundedSender<Command>,
@@ -48,10 +53,11 @@ pub struct Client {
 }
 
 impl Client {
-    /// Starts a task that keeps the session logged on. It calls `on_report` for every report, which must not block.
+    /// Spawns a task that keeps the session logged on and calls `on_report` for every report. The callback
+    /// must not block.
     ///
     /// # Panics
-    /// Outside of a tokio runtime.
+    /// If called outside a tokio runtime.
     pub fn start(
         config: Config,
         gateways: impl Connector,
@@ -85,7 +91,8 @@ impl Client {
         async move { answer.await.unwrap_or_else(|_| Err(ended(is_sent))) }
     }
 
-    /// Sends operations on the ledger, and returns the result of each. They share batches with those of other calls.
+    /// Sends ledger operations and returns one result per operation. Operations from different calls may
+    /// share a batch.
     pub fn ledger<I>(&self, operations: I) -> impl Future<Output = Results> + use<I>
     where
         I: IntoIterator,
@@ -94,7 +101,7 @@ impl Client {
         self.send_operations(operations.into_iter().collect())
     }
 
-    /// The same for operations that are collected already.
+    /// Like [`Client::ledger`], but takes operations that are already collected into [`Operations`].
     pub fn send_operations(&self, operations: Operations) -> impl Future<Output = Results> + use<> {
         let (len, (ticket, results)) = (operations.len(), oneshot::channel());
         let is_sent = self.commands.send(Command::Ledger(operations, ticket)).is_ok();
@@ -139,7 +146,8 @@ impl Client {
         }
     }
 
-    /// Whether the session is logged on and has all reports. Requests can be made at any time, and wait for that.
+    /// Whether the session is logged on and has caught up on missed reports. Requests made before then are
+    /// queued.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         *self.is_ready.borrow()
@@ -148,13 +156,14 @@ impl Client {
     /// Waits for the answers to all requests so far, and logs out.
     pub async fn close(mut self) {
         if self.commands.send(Command::Close).is_ok() {
-            // The task holds the other end until it is done.
+            // Wait for the task to exit, which drops the sender of this channel.
             while self.is_ready.changed().await.is_ok() {}
         }
     }
 }
 
-/// The error for a request to a task that has ended.
+/// The error for a request whose driver task has exited. If the request was queued first (`was_taken`), it
+/// may have been sent.
 fn ended(was_taken: bool) -> Error {
     if was_taken { Error::Unknown } else { Error::NotSent("the client is closed".into()) }
 }
@@ -165,7 +174,7 @@ struct Driver<F> {
     inbox: mpsc::UnboundedReceiver<Command>,
     ready: watch::Sender<bool>,
     on_report: F,
-    /// No more requests come.
+    /// Whether the inbox is closed and drained, so that no more requests can arrive.
     is_ending: bool,
     began: Instant,
     timer: Pin<Box<Sleep>>,
@@ -211,7 +220,8 @@ impl<F: FnMut(Report)> Driver<F> {
         self.is_ending && self.session.pending() == 0
     }
 
-    /// Takes requests and answers late ones while `future` runs. `None` if the client has ended before it.
+    /// Awaits `future` while still accepting new requests and timing out overdue ones. Returns `None` if the
+    /// client shuts down first.
     async fn meanwhile<T>(&mut self, future: impl Future<Output = T>) -> Option<T> {
         let mut future = pin!(future);
         poll_fn(|context| {
@@ -225,14 +235,15 @@ impl<F: FnMut(Report)> Driver<F> {
         .await
     }
 
-    /// Serves a connection until it ends, and returns why it has.
+    /// Drives a connection until it ends, and returns the reason.
     fn poll_connection(
         &mut self,
         context: &mut Context<'_>,
         stream: &mut dyn Stream,
         buffer: &mut [u8],
     ) -> Poll<io::Error> {
-        // Reading comes first: if this process stood still, what has arrived meanwhile counts before the time.
+        // Read before checking timeouts. If this process was stalled, responses that arrived in the meantime
+        // must not be treated as late.
         let read = self.poll_read(context, stream, buffer);
         self.work(context);
         if self.is_done() {
@@ -247,7 +258,8 @@ impl<F: FnMut(Report)> Driver<F> {
             _ if self.session.is_closing() => Poll::Ready(io::ErrorKind::ConnectionAborted.into()),
             (read, _) => {
                 if read.is_ready() {
-                    // There may be more, after the tasks that have just got their answers.
+                    // More input may be waiting. Yield first, so that tasks that just got their responses can
+                    // run.
                     context.waker().wake_by_ref();
                 }
                 self.set_timer(context);
@@ -277,7 +289,7 @@ impl<F: FnMut(Report)> Driver<F> {
             let bytes = self.session.transmit(now);
             if bytes.is_empty() {
                 self.deliver();
-                // TLS may have kept a part.
+                // The TLS layer may still have buffered output.
                 return Pin::new(stream).poll_flush(context);
             }
             match ready!(Pin::new(&mut *stream).poll_write(context, bytes))? {
@@ -287,7 +299,7 @@ impl<F: FnMut(Report)> Driver<F> {
         }
     }
 
-    /// Hands requests and the time to the session, and its answers to those who wait.
+    /// Passes new requests to the session, runs its timeouts, and delivers its responses to the callers.
     fn work(&mut self, context: &mut Context<'_>) {
         let now = self.now();
         while !self.is_ending
@@ -300,7 +312,7 @@ impl<F: FnMut(Report)> Driver<F> {
                 Some(Command::Ledger(operations, ticket)) => {
                     self.session.ledger(now, operations, Ticket::Ledger(ticket));
                 }
-                // What was sent before is still received.
+                // Closing the channel still lets the loop drain the requests already queued.
                 Some(Command::Close) => self.inbox.close(),
                 None => self.is_ending = true,
             }
@@ -311,7 +323,7 @@ impl<F: FnMut(Report)> Driver<F> {
 
     fn deliver(&mut self) {
         while let Some(output) = self.session.poll() {
-            // A caller may have stopped waiting.
+            // Ignore send errors: the caller may have dropped its future.
             match output {
                 Output::Answer(Ticket::Request(ticket), answer) => _ = ticket.send(answer),
                 Output::Results(Ticket::Ledger(ticket), results) => _ = ticket.send(results),
@@ -323,7 +335,8 @@ impl<F: FnMut(Report)> Driver<F> {
         }
     }
 
-    /// A timer that fires too early only sets itself again, so it is not moved for each message.
+    /// Arms the timer for the session's next deadline. A running timer is only ever moved earlier, which
+    /// avoids a reset per message. If it fires too early, it is simply rearmed.
     fn set_timer(&mut self, context: &mut Context<'_>) {
         let due =
             self.session.next_deadline().and_then(|due| self.began.checked_add(Duration::from_nanos(due.0)));

@@ -1,4 +1,4 @@
-//! How a client reaches the gateways.
+//! Opens TCP or TLS connections to the gateways.
 
 use std::io;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -11,7 +11,7 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// Opens connections to gateways. [`Gateways`] does so by their addresses.
+/// Opens connections to gateways. [`Gateways`] implements this for a list of addresses.
 pub trait Connector: Send + 'static {
     /// Connects to the next gateway. `attempt` counts the calls from 0.
     fn connect(&self, attempt: usize) -> impl Future<Output = io::Result<Box<dyn Stream>>> + Send;
@@ -25,12 +25,13 @@ pub struct Gateways {
 }
 
 impl Gateways {
-    /// Each address is `host:port`, the same as for FIX.
+    /// Creates the list from `host:port` addresses. Gateways serve this protocol on their FIX port.
     pub fn new(addresses: impl IntoIterator<Item: ToString>) -> Self {
         Self { addresses: addresses.into_iter().map(|address| address.to_string()).collect(), tls: None }
     }
 
-    /// Connects with TLS. A gateway's certificate must have `name`, or without one the host of its address.
+    /// Enables TLS. Each gateway's certificate must be valid for `name`, or for the host in its address if
+    /// `name` is `None`.
     #[must_use]
     pub fn with_tls(self, connector: TlsConnector, name: Option<ServerName<'static>>) -> Self {
         Self { tls: Some((connector, name)), ..self }

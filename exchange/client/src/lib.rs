@@ -1,5 +1,5 @@
-//! A client of the binary protocol (`docs/reference/binary-protocol.md`). It puts operations on the ledger into batches, continues at another gateway
-//! when one fails, and gives every request exactly one final answer.
+//! A client for the binary protocol (`docs/reference/binary-protocol.md`). It batches ledger operations,
+//! fails over between gateways, and gives every request exactly one final result.
 //!
 //! ```no_run
 //! use client::{Client, Config, Gateways, Operation, Outcome};
@@ -22,15 +22,16 @@
 //! | file | job |
 //! |---|---|
 //! | `driver`, `gateways` | [`Client`]: a [`Session`] on tokio, over TCP or TLS |
-//! | `session` | the connection's state, without I/O: logon, heartbeats, when to give a gateway up |
-//! | `requests` | the requests without an answer: batches, the window, what is sent again |
-//! | `operations`, `answer` | what goes in and what comes out |
+//! | `session` | connection state, without I/O: logon, heartbeats, detecting a failed gateway |
+//! | `requests` | outstanding requests: batching, the in-flight window, resending |
+//! | `operations`, `answer` | request and response types |
 //!
 //! Invariants:
 //!
-//! - Requests are sent in the order in which they were made, and a chain of linked operations is never divided or joined to another.
-//! - A request is sent again only after the gateway has said that it was not executed, or if the exchange executes it once anyway.
-//! - [`Error::Refused`] and [`Error::NotSent`] mean that nothing was done, and nothing will be.
+//! - Requests are sent in submission order. A chain of linked operations is never split across batches or
+//!   merged with another chain.
+//! - A request is resent only if the gateway has confirmed that it was not executed, or if it is idempotent.
+//! - [`Error::Refused`] and [`Error::NotSent`] mean that the request was not executed and never will be.
 
 #![forbid(unsafe_code)]
 

@@ -1,21 +1,22 @@
-//! The operations of one request to the ledger, encoded, and divided into chains.
+//! Encodes the operations of one ledger request, and records the size of each chain of linked operations. A
+//! chain executes atomically, so a request may be split into batches only between chains.
 
 use sbe::ledger::{EncodedLedgerBatch, LedgerBatch, Operation};
 use sbe::{MAX_MESSAGE_LEN, Message};
 use wire::batch::{self, MAX_OPERATIONS, MAX_OPERATIONS_LEN};
 
-/// The message that carries operations.
+/// Which message carries the operations: `LedgerBatch` (SBE fields) or `EncodedLedgerBatch` (log encoding).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Form {
     Fields,
     Encoded,
 }
 
-/// The size of some operations.
+/// The count and encoded size of a group of operations, for checking the batch limits.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Size {
     pub(crate) operations: usize,
-    /// Their bytes in the message, and in the log.
+    /// The length in the SBE message. `log_bytes` is the length in the log's encoding.
     pub(crate) bytes: usize,
     log_bytes: usize,
 }
@@ -37,15 +38,16 @@ impl Size {
     }
 }
 
-/// Operations on the ledger, which are executed in their order. There can be any number: they travel in as many batches as they need.
+/// A list of ledger operations that are executed in order. The list can have any length, because the client
+/// splits it into as many batches as needed.
 ///
-/// Collect them from [`Operation`]s, or from operations as the log has them.
+/// Collect it from [`Operation`]s, or from `wire::batch::Operation`s, which use the log's encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operations {
     pub(crate) form: Form,
     pub(crate) bytes: Vec<u8>,
     pub(crate) chains: Vec<Size>,
-    /// The last operation is linked to one that is missing.
+    /// Whether the last operation has the linked flag, which leaves its chain unterminated.
     pub(crate) is_open: bool,
 }
 
@@ -60,8 +62,9 @@ impl Operations {
         }
     }
 
-    /// Operations that also keep their order if the exchange is too busy for some: once one is turned away, the later ones are too, so
-    /// that all can be sent again. Gateways take them from rules 7 on.
+    /// Collects operations that stay in order even under overload. Once the exchange rejects one as
+    /// retryable, it rejects all later ones too, so that the caller can resend them in order. Requires rules
+    /// version 7.
     pub fn in_order<'a>(operations: impl IntoIterator<Item = batch::Operation<'a>>) -> Self {
         let first_begins = |(at, operation)| batch::Operation { begins_request: at == 0, ..operation };
         Self::encoded(operations.into_iter().enumerate().map(first_begins), batch::Operation::write_in_order)
@@ -82,7 +85,7 @@ impl Operations {
         all
     }
 
-    /// Adds the operation that `write` appends. It returns its length in the log.
+    /// Adds one operation. `write` appends its bytes and returns its length in the log's encoding.
     #[inline]
     fn push(&mut self, is_linked: bool, write: impl FnOnce(&mut Vec<u8>) -> usize) {
         let before = self.bytes.len();
@@ -99,7 +102,7 @@ impl Operations {
         self.chains.iter().map(|chain| chain.operations).sum()
     }
 
-    /// Why they cannot be sent, if so.
+    /// Returns an error message if a chain is unterminated or too large for a batch.
     pub(crate) fn problem(&self) -> Option<String> {
         if self.is_open {
             return Some("the last operation is linked, but none follows it".to_owned());
@@ -135,7 +138,7 @@ impl<'a> FromIterator<batch::Operation<'a>> for Operations {
 }
 
 impl Form {
-    /// The message with these operations.
+    /// Builds the batch message for `count` operations that are already encoded in this form.
     pub(crate) fn message(self, token: u64, count: usize, operations: &[u8]) -> Vec<u8> {
         let mut message = Vec::with_capacity(operations.len() + 32);
         match self {

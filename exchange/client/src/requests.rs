@@ -1,4 +1,8 @@
-//! The requests without a final answer: which wait, which are sent and in which message, and what is sent again after a reconnect.
+//! Tracks outstanding requests: queues them, packs ledger operations into batches, matches responses, and
+//! resends after a reconnect.
+//!
+//! Requests are sent in submission order, and each gets exactly one final result. Requests and sent messages
+//! are tracked separately, because a batch can carry several requests and a request can span several batches.
 
 use crate::operations::{Operations, Size};
 use crate::{Answer, Config, Error, OperationResult, Output, Request};
@@ -11,10 +15,10 @@ use std::sync::Arc;
 use wire::Nanos;
 use wire::event::RejectReason;
 
-/// A batch that is not full waits for more operations while so many batches are unanswered.
+/// Once this many batches are in flight, a partly filled batch waits for more operations.
 const EAGER_BATCHES: usize = 4;
 
-/// Counts the requests of a client.
+/// The client's local sequence number for a request, starting at 1.
 type RequestNumber = u64;
 
 struct Pending<T> {
@@ -24,24 +28,25 @@ struct Pending<T> {
 }
 
 enum Work {
-    /// `None` once it is sent.
+    /// A request that is not a ledger operation. It becomes `None` once the request is sent.
     Single(Option<Box<Request>>),
     Ledger(LedgerWork),
 }
 
 struct LedgerWork {
     operations: Operations,
-    /// The chains that are sent, and their size.
+    /// How many chains have been sent. `sent` is their total size.
     sent_chains: usize,
     sent: Size,
     unanswered_batches: usize,
-    /// One for each operation that is sent: [`Error::Unknown`] until its result arrives.
+    /// One entry per sent operation, which is [`Error::Unknown`] until its result arrives.
     results: Vec<Result<OperationResult, Error>>,
 }
 
-/// A message without an answer. It stays when its request's time is over, so that a late answer is not taken for another one's.
+/// A sent message that awaits a response. It is kept after its request times out, so that a late response is
+/// not matched to a different request.
 struct Sent {
-    /// Its number on the present connection; 0 if it was sent on an earlier one.
+    /// The message's number on the current connection, or 0 if it was sent on an earlier connection.
     number: u64,
     at: Nanos,
     content: Content,
@@ -56,25 +61,26 @@ struct Batch {
     token: u64,
     message: Vec<u8>,
     parts: Vec<Part>,
-    /// An earlier copy may have been executed, so a refusal of this one proves nothing.
+    /// Whether an earlier copy of this batch may have been executed. If so, a rejection of the resent copy
+    /// leaves the outcome unknown.
     is_in_doubt: bool,
 }
 
-/// Operations of one request in a batch.
+/// The slice of a batch that belongs to one request.
 #[derive(Clone, Copy)]
 struct Part {
     request: RequestNumber,
-    /// The index of the first one in the request, and in the batch.
+    /// The index of the part's first operation within its request. `in_batch` is its index within the batch.
     in_request: usize,
     in_batch: usize,
     count: usize,
 }
 
 pub(crate) struct Requests<T> {
-    /// All have the same time limit, so the first one has the earliest deadline.
+    /// Requests without a final result. All have the same timeout, so the first has the earliest deadline.
     pending: BTreeMap<RequestNumber, Pending<T>>,
     last_request: RequestNumber,
-    /// The requests before this one are completely sent.
+    /// All requests with a lower number have been sent in full.
     next_to_send: RequestNumber,
     sent: VecDeque<Sent>,
     batches: usize,
@@ -136,7 +142,7 @@ impl<T> Requests<T> {
 
     // -- sending --------------------------------------------------------------------------------------------
 
-    /// Sends what waits, as far as the window allows.
+    /// Sends queued requests as far as the in-flight window allows.
     pub(crate) fn send(&mut self, now: Nanos, connection: &mut Connection, config: &Config) {
         while self.sent.len() < config.max_in_flight
             && let Some((&request, pending)) = self.pending.range_mut(self.next_to_send..).next()
@@ -176,7 +182,7 @@ impl<T> Requests<T> {
         self.sent.push_back(Sent { number, at: now, content });
     }
 
-    /// How many chains the next batch takes, and whether it could take more if there were any.
+    /// Returns how many queued chains fit into the next batch, and whether later ones could still join it.
     fn measure_batch(&self) -> (usize, bool) {
         let (mut size, mut chains, mut form) = (Size::default(), 0, None);
         for (_, pending) in self.pending.range(self.next_to_send..) {
@@ -195,7 +201,8 @@ impl<T> Requests<T> {
         (chains, true)
     }
 
-    /// Takes the next chains, of as many requests as fit. `None` if it is better to wait for more.
+    /// Builds the next batch from as many queued chains as fit, across requests. Returns `None` if the batch
+    /// should wait to fill up.
     fn next_batch(&mut self) -> Option<Batch> {
         let (mut chains, has_room) = self.measure_batch();
         if has_room && self.batches >= EAGER_BATCHES {
@@ -233,8 +240,11 @@ impl<T> Requests<T> {
         self.sent.iter_mut().for_each(|sent| sent.number = 0);
     }
 
-    /// All missed reports have arrived, so what has no answer was not executed, and is sent again. Unless `is_complete`, it may have
-    /// been: then only what the exchange executes once for good is sent again.
+    /// Resends unanswered messages once the gateway has replayed the missed reports after a logon.
+    ///
+    /// If the replay `is_complete`, an unanswered message was not executed and is safe to resend. Otherwise
+    /// it may have been executed, so only queries and ledger batches, which are idempotent, are resent. Other
+    /// requests fail with `Error::Unknown`.
     pub(crate) fn handle_synchronized(&mut self, now: Nanos, is_complete: bool, connection: &mut Connection) {
         self.batches = 0;
         for Sent { mut content, .. } in std::mem::take(&mut self.sent) {
@@ -258,7 +268,7 @@ impl<T> Requests<T> {
         }
     }
 
-    /// Answers the requests whose time is over. `why` is for those that were not sent.
+    /// Fails the requests whose deadline has passed. `why` is the reason given for those never sent.
     pub(crate) fn expire(&mut self, now: Nanos, why: &Arc<str>) {
         while let Some(first) = self.pending.first_entry().filter(|first| first.get().deadline <= now) {
             let Pending { ticket, work, .. } = first.remove();
@@ -282,7 +292,8 @@ impl<T> Requests<T> {
         }
     }
 
-    /// Takes a report that answers a request with this id. The engine answers in order, so it is the oldest such request.
+    /// Matches a report to the request with this id. If several requests share the id, the oldest one
+    /// matches, because the engine responds in order.
     pub(crate) fn handle_answer(&mut self, id: &Text, answer: impl FnOnce() -> Answer) {
         let has_id = |sent: &Sent| matches!(&sent.content, Content::Single { message, .. } if message.id() == Some(id));
         let Some(at) = self.sent.iter().position(has_id) else { return };
@@ -306,7 +317,7 @@ impl<T> Requests<T> {
         self.answer(request, Ok(answer));
     }
 
-    /// Takes the gateway's own answer to the message with this number.
+    /// Handles a response that the gateway produced itself, which identifies the request by message number.
     pub(crate) fn handle_direct_answer(&mut self, number: u64, answer: Result<Answer, Error>) {
         let at = self.sent.iter().position(|sent| sent.number == number);
         match at.and_then(|at| self.sent.remove(at)).map(|sent| sent.content) {
@@ -350,7 +361,7 @@ impl<T> Requests<T> {
         }
     }
 
-    /// A batch has all its results, or was refused.
+    /// Completes a batch that has all its results or was rejected, and emits any requests that this finishes.
     fn end_batch(&mut self, batch: &Batch, refusal: Option<&Error>) {
         self.batches -= 1;
         for part in &batch.parts {

@@ -1,4 +1,9 @@
-//! A client's session without I/O: time and bytes go in; bytes, answers and reports come out.
+//! The client's session state machine. It does no I/O: the driver feeds it bytes and the time, and takes out
+//! bytes, responses and reports.
+//!
+//! Each Logon carries the number of the last report received, and the gateway replays the later ones.
+//! Requests are held until the gateway sends `Synchronized`, because only then is it known which earlier
+//! requests were executed. A failover therefore never executes a request twice.
 
 use crate::requests::Requests;
 use crate::{Answer, Error, OperationResult, Operations, Report, Request};
@@ -11,8 +16,8 @@ use wire::terms::CancelWhen;
 use wire::{Nanos, SessionId};
 use zeroize::{Zeroize, Zeroizing};
 
-/// A gateway whose host has failed closes no connection. If it is silent for this time while requests wait, it is asked for a
-/// heartbeat; if it stays silent for the second time, it is given up.
+/// Detects a failed gateway host, which never closes its connections. After this much silence with requests
+/// in flight, the client requests a heartbeat. It disconnects if the silence lasts another `PROBE_TIMEOUT`.
 const PROBE_AFTER: Nanos = Nanos::from_millis(250);
 const PROBE_TIMEOUT: Nanos = Nanos::from_millis(750);
 
@@ -22,33 +27,37 @@ const PROBE_TIMEOUT: Nanos = Nanos::from_millis(750);
 pub struct Config {
     /// The CompID of the session.
     pub comp_id: String,
-    /// Empty if the exchange requires none.
+    /// The session's password, or empty if the exchange requires none.
     pub password: Zeroizing<Vec<u8>>,
-    /// The token by which the session may act for others; empty for none. It is not sent itself.
+    /// The secret that lets this session act on behalf of others, or empty for none. The Logon carries only a
+    /// proof derived from it.
     pub token: Zeroizing<Vec<u8>>,
     /// Seconds between heartbeats, within the exchange's `fix.heartbeat_min` and `fix.heartbeat_max`.
     pub heartbeat_seconds: u16,
-    /// When the session's orders are cancelled, and after how many milliseconds. `None` and `Never`: as the exchange has configured it.
+    /// The cancel-on-disconnect trigger and its delay in milliseconds. `None` and `Never` both select the
+    /// exchange's configured behaviour.
     pub cancel_on_disconnect: Option<(CancelWhen, u32)>,
-    /// The last report that an earlier process has handled; 0 to continue where the gateways have stopped.
+    /// The number of the last report that a previous process handled, or 0 to resume where the gateways
+    /// stopped delivering.
     pub last_report: u64,
-    /// The time from a request to its final answer, at most.
+    /// The maximum time from submitting a request to its final result.
     pub timeout: Duration,
-    /// A gateway is given up if it leaves the logon or a request unanswered, or is too busy for all requests, for this long. It may be
-    /// cut off from the rest of the cluster.
+    /// The client switches gateways if one leaves the logon or a request unanswered, or rejects every request
+    /// as busy, for this long. Such a gateway may be partitioned from the rest of the cluster.
     pub gateway_timeout: Duration,
-    /// Messages without an answer; later requests wait. Keep it within the session's `max_in_flight`.
+    /// The maximum number of messages in flight; further requests are queued. Keep this within the
+    /// `max_in_flight` that the exchange configures for the session.
     pub max_in_flight: usize,
-    /// How many of those may be ledger batches.
+    /// The maximum number of ledger batches in flight. They also count towards `max_in_flight`.
     pub max_batches: usize,
-    /// Requests without a final answer; later ones are refused.
+    /// The maximum number of requests that are queued or in flight. Further requests are rejected.
     pub max_pending: usize,
     /// Whether trading phases are reported.
     pub follows_phases: bool,
 }
 
 impl Config {
-    /// The defaults.
+    /// Returns the default settings for the session with this CompID.
     pub fn new(comp_id: impl Into<String>) -> Self {
         Self {
             comp_id: comp_id.into(),
@@ -71,14 +80,14 @@ pub(crate) fn nanos(duration: Duration) -> Nanos {
     Nanos(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX))
 }
 
-/// What a [`Session`] has for its driver. `T` is the ticket that came with the request.
+/// An output of a [`Session`] for its driver to deliver. `T` is the ticket submitted with the request.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Output<T> {
     /// The final answer to a request.
     Answer(T, Result<Answer, Error>),
     /// The final answers to the operations of a request, in their order.
     Results(T, Vec<Result<OperationResult, Error>>),
-    /// The next report. One that answers a request comes after the answer.
+    /// The next report. A report that responds to a request follows that request's `Answer`.
     Report(Report),
 }
 
@@ -93,34 +102,38 @@ enum State {
     Closing,
 }
 
-/// A session that outlives its connections. Its driver
+/// A client session that survives reconnects. It does no I/O, so a driver must:
 ///
-/// 1. connects to a gateway and calls [`Session::connected`];
-/// 2. hands in requests, bytes ([`Session::handle_bytes`]) and, at [`Session::next_deadline`], the time ([`Session::handle_timeout`]);
-/// 3. after each of these writes [`Session::transmit`], and takes all of [`Session::poll`];
-/// 4. if the connection is lost or [`Session::is_closing`], calls [`Session::disconnected`] and continues at 1 with the next gateway.
+/// 1. Connect to a gateway and call [`Session::connected`].
+/// 2. Pass in requests and received bytes ([`Session::handle_bytes`]), and call [`Session::handle_timeout`]
+///    at [`Session::next_deadline`].
+/// 3. After each of those calls, write the bytes from [`Session::transmit`] and drain [`Session::poll`].
+/// 4. If the connection is lost or [`Session::is_closing`], call [`Session::disconnected`] and return to step
+///    1 with the next gateway.
 pub struct Session<T> {
     config: Config,
     state: State,
     connection: Connection,
     requests: Requests<T>,
     last_report: u64,
-    /// Whether the present Logon has named a report. Without one, none can be missing.
+    /// Whether the current Logon carried a nonzero `last_report`. If not, the client had no position to
+    /// resume from, so it reports no gap.
     has_named_report: bool,
-    /// What has come before its report. If that is lost with the connection, both come again.
+    /// Order details and protection notices, held until the report that they precede arrives. If the
+    /// connection drops first, the gateway resends them with that report.
     early: Vec<Report>,
     /// When the gateway last accepted the logon or sent a report.
     progress_at: Nanos,
     probed_at: Option<Nanos>,
-    /// Since when the gateway has been too busy for every request.
+    /// When the current unbroken run of `Busy` rejections began.
     busy_since: Option<Nanos>,
-    /// Why there is no gateway, for requests that are not sent.
+    /// The reason given in `Error::NotSent` when a request times out before it is sent.
     problem: Arc<str>,
 }
 
 impl<T> Session<T> {
-    /// A session without a connection. Batches get the tokens after `last_token`, which must be above all that the session has used:
-    /// take the time in nanoseconds.
+    /// Creates a disconnected session. Batch tokens count up from `last_token`, which must exceed every token
+    /// that the session used in earlier processes. Use the current time in nanoseconds.
     #[must_use]
     pub fn new(config: Config, last_token: u64) -> Self {
         Self {
@@ -138,7 +151,7 @@ impl<T> Session<T> {
         }
     }
 
-    /// Takes a request. Exactly one [`Output::Answer`] with this ticket follows.
+    /// Submits a request. Exactly one [`Output::Answer`] with this ticket follows.
     pub fn request(&mut self, now: Nanos, request: Request, ticket: T) {
         match self.admit(now) {
             Ok(deadline) => self.requests.add(ticket, deadline, request),
@@ -146,7 +159,7 @@ impl<T> Session<T> {
         }
     }
 
-    /// Takes operations on the ledger. Exactly one [`Output::Results`] with this ticket follows.
+    /// Submits ledger operations. Exactly one [`Output::Results`] with this ticket follows.
     pub fn ledger(&mut self, now: Nanos, operations: Operations, ticket: T) {
         match self.admit(now) {
             Ok(deadline) => self.requests.add_operations(ticket, deadline, operations),
@@ -156,7 +169,7 @@ impl<T> Session<T> {
         }
     }
 
-    /// The deadline of a new request.
+    /// Returns the deadline for a new request, or rejects the request if too many are pending.
     fn admit(&self, now: Nanos) -> Result<Nanos, Error> {
         let most = self.config.max_pending;
         if self.requests.len() >= most {
@@ -166,19 +179,20 @@ impl<T> Session<T> {
         Ok(now.saturating_add(nanos(self.config.timeout)))
     }
 
-    /// Requests without a final answer.
+    /// The number of requests that have no final result yet.
     #[must_use]
     pub fn pending(&self) -> usize {
         self.requests.len()
     }
 
-    /// Whether requests are sent: the session is logged on, and has all reports.
+    /// Whether the session is logged on and has caught up on missed reports, so that it can send requests.
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.state == State::Ready
     }
 
-    /// Whether the connection is to be closed, after an attempt to write what [`Session::transmit`] has.
+    /// Whether the driver should close the connection, after trying to write the remaining bytes from
+    /// [`Session::transmit`].
     #[must_use]
     pub fn is_closing(&self) -> bool {
         self.state == State::Closing
@@ -196,7 +210,7 @@ impl<T> Session<T> {
         self.last_report
     }
 
-    /// A connection is established: the Logon is sent.
+    /// Starts the logon on a newly established connection.
     pub fn connected(&mut self, now: Nanos) {
         self.requests.handle_disconnected();
         (self.state, self.connection) = (State::LoggingOn, Connection::new(now));
@@ -219,7 +233,7 @@ impl<T> Session<T> {
         logon.token_proof.zeroize();
     }
 
-    /// The connection is lost, or could not be established, for this reason.
+    /// Records that the connection was lost or could not be established, and why.
     pub fn disconnected(&mut self, why: &str) {
         match self.state {
             State::Closing => {}
@@ -233,7 +247,7 @@ impl<T> Session<T> {
         (self.state, self.connection) = (State::Disconnected, Connection::default());
     }
 
-    /// Ends the session. [`Session::is_closing`] follows when the gateway has answered.
+    /// Sends a Logout. [`Session::is_closing`] becomes true when the gateway responds.
     pub fn log_out(&mut self, now: Nanos) {
         if matches!(self.state, State::LoggingOn | State::Ready) {
             self.connection.send(now, &Logout::default());
@@ -245,7 +259,8 @@ impl<T> Session<T> {
         (self.state, self.problem) = (State::Closing, why.into());
     }
 
-    /// Sends the requests that wait, and returns all bytes that are to be written. Call [`Session::transmitted`] for those that were.
+    /// Encodes queued requests and returns all pending output. Call [`Session::transmitted`] with the number
+    /// of bytes actually written.
     pub fn transmit(&mut self, now: Nanos) -> &[u8] {
         if self.state == State::Ready {
             self.requests.send(now, &mut self.connection, &self.config);
@@ -253,7 +268,7 @@ impl<T> Session<T> {
         self.connection.output()
     }
 
-    /// So many bytes of [`Session::transmit`] are written.
+    /// Marks the first `len` bytes returned by [`Session::transmit`] as written.
     pub fn transmitted(&mut self, len: usize) {
         self.connection.advance_output(len);
     }
@@ -263,7 +278,7 @@ impl<T> Session<T> {
         self.requests.outputs.pop_front()
     }
 
-    /// Takes bytes from the gateway.
+    /// Processes bytes received from the gateway.
     pub fn handle_bytes(&mut self, now: Nanos, bytes: &[u8]) {
         self.connection.handle_bytes(now, bytes);
         self.probed_at = None;
@@ -271,7 +286,7 @@ impl<T> Session<T> {
             match self.connection.next_frame().map(|frame| frame.map(GatewayMessage::decode)) {
                 Ok(None) => return,
                 Ok(Some(Ok(message))) => self.handle_message(now, message),
-                // A later version has more messages.
+                // Ignore unknown messages, which a newer protocol version may have added.
                 Ok(Some(Err(error))) if error.is_unknown_template() => {}
                 Ok(Some(Err(error))) => {
                     self.close(format!("a message of the gateway cannot be read: {error}"));
@@ -373,7 +388,7 @@ impl<T> Session<T> {
         Nanos(u64::from(self.config.heartbeat_seconds.max(1)) * Nanos::SECOND.0)
     }
 
-    /// When the gateway is asked for a heartbeat or, after that, given up.
+    /// When to probe a silent gateway with a heartbeat request, or to disconnect if it was already probed.
     fn silence_deadline(&self) -> Nanos {
         let received_at = self.connection.received_at();
         match (self.probed_at, self.requests.oldest_sent()) {
@@ -385,7 +400,7 @@ impl<T> Session<T> {
         }
     }
 
-    /// When a gateway that shows signs of life is given up nevertheless.
+    /// When to disconnect from a gateway that makes no progress, even if it still sends heartbeats.
     fn progress_deadline(&self) -> Option<Nanos> {
         let since = match self.state {
             State::Disconnected | State::Closing => return None,
@@ -410,7 +425,8 @@ impl<T> Session<T> {
             .min()
     }
 
-    /// Does what is due. It may be called at any time.
+    /// Expires requests, checks the gateway's liveness and sends any due heartbeat. Calling this early is
+    /// harmless.
     pub fn handle_timeout(&mut self, now: Nanos) {
         self.requests.expire(now, &self.problem);
         if self.progress_deadline().is_some_and(|deadline| deadline <= now) {

@@ -5,7 +5,8 @@ use crate::record::records;
 use wire::{AccountId, CurrencyId, InstrumentId, Money, Nanos, Outbound, Qty};
 
 records! {
-    /// Asks for the balances and positions of one of the participant's accounts. A RequestRejected for it has the kind OpenOrders.
+    /// Asks for the balances and positions of one of the participant's accounts. A RequestRejected for it has
+    /// the kind OpenOrders.
     #[derive(Default)]
     AccountRequest = 24 {
         /// The number of the account; 0 for the participant's first one.
@@ -16,7 +17,8 @@ records! {
         request_id: Text,
     }
 
-    /// Up to 100 balances and positions, after all earlier reports of the session. Those that are all zero are left out.
+    /// Up to 100 balances and positions, after all earlier reports of the session. Those that are all zero
+    /// are left out.
     AccountReport = 38 {
         /// The number of the report in the session.
         report: u64,

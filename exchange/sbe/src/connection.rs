@@ -1,17 +1,19 @@
-//! One end of a connection: its buffers, the numbers of its messages, and when it last sent and received.
+//! Buffers, message counters and activity timestamps for one end of a connection.
 
 use crate::framing::{Frame, FramingError, scan};
 use crate::record::Message;
 use wire::Nanos;
 
-/// The size that the buffers of an idle connection keep.
+/// The capacity to which an idle connection's buffers are shrunk.
 const IDLE_BUFFER_BYTES: usize = 256;
 
-/// One end of a connection. Messages are numbered from 1 in each direction; the numbers are counted, not sent.
+/// One end of a connection. Messages are numbered from 1 in each direction. The numbers are implicit: both
+/// ends count messages instead of sending a sequence number.
 #[derive(Clone, Debug, Default)]
 pub struct Connection {
     input: Vec<u8>,
-    /// Where the unread bytes begin. While a message above the limit is skipped, this is beyond the end.
+    /// The offset of the first unread byte in `input`. It points past the end while an oversized message is
+    /// being skipped.
     unread_at: usize,
     output: Vec<u8>,
     received: u64,
@@ -21,13 +23,13 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// A connection that was established now.
+    /// Creates the state for a connection established at `now`.
     #[must_use]
     pub fn new(now: Nanos) -> Self {
         Self { received_at: now, sent_at: now, ..Self::default() }
     }
 
-    /// Takes bytes that have arrived.
+    /// Appends received bytes to the input buffer.
     pub fn handle_bytes(&mut self, now: Nanos, bytes: &[u8]) {
         self.received_at = now;
         self.drop_read();
@@ -40,10 +42,11 @@ impl Connection {
         self.unread_at -= read;
     }
 
-    /// The next message, if it is complete.
+    /// Returns the next message, if it has fully arrived.
     ///
     /// # Errors
-    /// After [`FramingError::TooLong`] the next call continues behind that message. Any other error is final.
+    /// After [`FramingError::TooLong`], the next call skips the oversized message. Any other error is fatal
+    /// to the connection.
     #[inline]
     pub fn next_frame(&mut self) -> Result<Option<Frame<'_>>, FramingError> {
         let scanned = scan(self.input.get(self.unread_at..).unwrap_or_default());
@@ -54,7 +57,7 @@ impl Connection {
         scanned
     }
 
-    /// Bytes that have arrived and are not read.
+    /// The number of received bytes that have not been read yet.
     #[must_use]
     pub fn unread(&self) -> usize {
         self.input.len().saturating_sub(self.unread_at)
@@ -67,7 +70,7 @@ impl Connection {
         self.count_sent(now)
     }
 
-    /// The same for one message that is encoded already.
+    /// Adds one already encoded message to the output, and returns its number.
     pub fn send_encoded(&mut self, now: Nanos, message: &[u8]) -> u64 {
         self.output.extend_from_slice(message);
         self.count_sent(now)
@@ -84,12 +87,12 @@ impl Connection {
         &self.output
     }
 
-    /// The first `len` bytes of the output are written.
+    /// Discards the first `len` bytes of the output, once the caller has written them.
     pub fn advance_output(&mut self, len: usize) {
         self.output.drain(..len);
     }
 
-    /// Frees the memory of busier times, so that many idle connections cost little.
+    /// Releases spare buffer capacity, so that many idle connections use little memory.
     pub fn shrink(&mut self) {
         self.drop_read();
         self.input.shrink_to(IDLE_BUFFER_BYTES);

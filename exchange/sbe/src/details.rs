@@ -1,4 +1,4 @@
-//! Orders with parties, and short sales.
+//! Messages for orders that carry FIX parties or a short-sale marking.
 
 use crate::Text;
 use crate::orders::OrderTerms;
@@ -52,7 +52,8 @@ records! {
         original_id: Text,
     }
 
-    /// Comes right before each ExecutionReport of an order that has details, also of one that was entered in FIX 4.4.
+    /// Comes right before each ExecutionReport of an order that has details, also of one that was entered in
+    /// FIX 4.4.
     OrderDetails = 35 {
         /// The number of that report.
         report: u64,

@@ -1,7 +1,7 @@
-//! Messages in a byte stream. Each begins with the Simple Open Framing Header (its length and its encoding, big endian) and SBE's
-//! message header.
+//! Splits a byte stream into messages. Each message starts with the Simple Open Framing Header (length and
+//! encoding type, big endian), followed by the SBE message header.
 
-/// The longest message, with its headers.
+/// The maximum length of a message in bytes, including its headers.
 pub const MAX_MESSAGE_LEN: usize = 65_536;
 /// The version of the schema.
 pub const SCHEMA_VERSION: u16 = 0;
@@ -9,36 +9,36 @@ pub(crate) const SCHEMA_ID: u16 = 0x4C53;
 
 /// The framing header's code for SBE 1.0, little endian.
 const ENCODING: u16 = 0xEB50;
-/// Bytes of both headers.
+/// The combined length of the framing header and the SBE message header.
 pub(crate) const HEADERS_LEN: usize = 14;
 
 /// The headers of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header {
-    /// Bytes of the whole message.
+    /// The length of the whole message in bytes, including the headers.
     pub len: usize,
-    /// Bytes of its fixed fields.
+    /// The length of the block of fixed-size fields (SBE `blockLength`).
     pub block_len: u16,
-    /// Which message it is.
+    /// The message type (SBE `templateId`).
     pub template: u16,
     /// The sender's version of the schema.
     pub version: u16,
 }
 
-/// A whole message.
+/// A complete message whose body is not decoded yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Frame<'a> {
-    /// Its headers.
+    /// The parsed framing and SBE headers.
     pub header: Header,
-    /// What follows them.
+    /// The bytes after the headers.
     pub body: &'a [u8],
 }
 
-/// Why the next bytes of a stream are no message.
+/// Why the next bytes of a stream are not a valid message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum FramingError {
-    /// The stream can be read on after this message.
+    /// The message exceeds the size limit. The reader can skip it and continue.
     #[error("the message has {} bytes, and {MAX_MESSAGE_LEN} is the limit: split it", .0.len)]
     TooLong(Header),
     /// The length is less than that of the headers.
@@ -46,26 +46,27 @@ pub enum FramingError {
         "the framing header has the length {0}: it is big endian, and counts all {HEADERS_LEN} bytes of the headers"
     )]
     TooShort(usize),
-    /// The framing header names another encoding.
+    /// The framing header's encoding type is not little-endian SBE 1.0.
     #[error(
         "the framing header has the encoding {0:#06X}, not {ENCODING:#06X}: was the length of the message before it right?"
     )]
     Encoding(u16),
-    /// The message header names another schema.
+    /// The message header has the wrong `schemaId`.
     #[error("the message header has the schemaId {0}, not {SCHEMA_ID}")]
     Schema(u16),
 }
 
-/// Whether a connection that begins with these bytes uses this protocol. FIX begins with `8`.
+/// Whether a connection that starts with these bytes uses the binary protocol rather than FIX. A binary
+/// message starts with the high byte of its length, which is zero; FIX starts with `8`.
 #[must_use]
 pub fn begins_message(bytes: &[u8]) -> bool {
     bytes.first() == Some(&0)
 }
 
-/// The first message of these bytes; `None` if it is not complete.
+/// Returns the first message in `bytes`, or `None` if it is incomplete.
 ///
 /// # Errors
-/// Its headers are wrong.
+/// The headers are invalid, or the message is too long.
 #[inline]
 pub fn scan(bytes: &[u8]) -> Result<Option<Frame<'_>>, FramingError> {
     let Some(head) = bytes.first_chunk::<HEADERS_LEN>() else { return Ok(None) };
@@ -87,7 +88,7 @@ pub fn scan(bytes: &[u8]) -> Result<Option<Frame<'_>>, FramingError> {
     }
 }
 
-/// Appends a message whose body `write` appends.
+/// Appends the headers, calls `write` to append the body, then fills in the total length.
 #[inline]
 pub(crate) fn write(to: &mut Vec<u8>, template: u16, block_len: usize, write: impl FnOnce(&mut Vec<u8>)) {
     let start = to.len();

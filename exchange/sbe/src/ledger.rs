@@ -92,8 +92,8 @@ records! {
         leg_account: Text,
     }
 
-    /// The same as a LedgerBatch, with operations as the log has them (docs/internals/wire.md). These include status, bounds, reversals, and what
-    /// coordinators need.
+    /// The same as a LedgerBatch, with operations as the log has them (docs/internals/wire.md). These include
+    /// status, bounds, reversals, and what coordinators need.
     EncodedLedgerBatch = 21 {
         /// As in a LedgerBatch.
         token: u64,
@@ -125,7 +125,8 @@ records! {
         reason: Option<RejectReason>,
         /// What the reason does not say.
         detail: Option<RefusalDetail>,
-        /// The leg of this result, or the one at fault, from 1. In a transfer the payer is 1 and the receiver 2. Otherwise 0.
+        /// The leg of this result, or the one at fault, from 1. In a transfer the payer is 1 and the
+        /// receiver 2. Otherwise 0.
         leg: u8,
         /// How many results of this operation follow.
         remaining: u8,
@@ -149,7 +150,8 @@ records! {
         request_hash: u64,
         /// For coordinators: the history of this cluster. Otherwise 0.
         history: u64,
-        /// What was moved or reserved, now or by the earlier command. For a leg: what its account has received.
+        /// What was moved or reserved, now or by the earlier command. For a leg: what its account has
+        /// received.
         amount: Money,
         /// What is available to `account` afterwards.
         available: Money,
@@ -159,7 +161,8 @@ records! {
         to_available: Money,
     }
 
-    /// A hold has ended without an operation of this session: it has expired, or another cluster has taken or rejected the money.
+    /// A hold has ended without an operation of this session: it has expired, or another cluster has taken or
+    /// rejected the money.
     HoldEnded = 41 {
         /// The number of the report in the session.
         report: u64,
@@ -183,7 +186,7 @@ records! {
 }
 
 impl Operation {
-    /// An operation with nothing but its kind and id.
+    /// Creates an operation with this kind and id. All other fields are zero or empty.
     #[inline]
     pub fn new(kind: OperationKind, id: impl Into<Text>) -> Self {
         Self {
@@ -229,7 +232,8 @@ impl Operation {
         }
     }
 
-    /// Its bytes in the log, of which a batch has at most [`batch::MAX_OPERATIONS_LEN`].
+    /// The operation's length in the log's encoding. The total for a batch must not exceed
+    /// [`batch::MAX_OPERATIONS_LEN`].
     #[inline]
     #[must_use]
     pub fn log_len(&self) -> usize {
@@ -251,7 +255,7 @@ impl Operation {
         )
     }
 
-    /// Appends it as an entry for [`LedgerBatch::encode_entries`].
+    /// Appends this operation as a group entry, to be passed to [`LedgerBatch::encode_entries`].
     #[inline]
     pub fn encode_entry(&self, to: &mut Vec<u8>) {
         self.write_record(to);

@@ -1,24 +1,25 @@
-//! The binary protocol between clients and gateways (`docs/reference/binary-protocol.md`): FIX Simple Binary Encoding 1.0, little endian, with the Simple
-//! Open Framing Header. The crate `client` is a complete client.
+//! The binary protocol between clients and gateways (`docs/reference/binary-protocol.md`): FIX Simple Binary
+//! Encoding 1.0, little endian, with the Simple Open Framing Header. The crate `client` is a complete client.
 //!
 //! | file | job |
 //! |---|---|
 //! | `session`, `orders`, `details`, `quotes`, `markets`, `accounts`, `ledger` | the messages |
-//! | `record`, `member` | how a table of fields becomes a struct, its codec and its part of the schema |
-//! | `framing` | messages in a byte stream |
-//! | `connection` | what both ends do alike: buffers, message numbers, heartbeats |
-//! | `schema` | the XML schema, from the same tables |
+//! | `record`, `member` | generate a struct, its codec and its schema entry from a field table |
+//! | `framing` | splits a byte stream into messages |
+//! | `connection` | state that both ends need: buffers, message numbers, heartbeat times |
+//! | `schema` | the XML schema, generated from the same tables |
 //!
 //! Invariants:
 //!
-//! - No I/O and no clock.
-//! - A reader skips what a later version appends to a block or a message.
-//! - Reading allocates in proportion to the bytes read, whatever their counts and lengths claim.
+//! - The crate does no I/O and reads no clock.
+//! - Decoders skip anything that a later schema version appends to a block or a message.
+//! - Decoding allocates in proportion to the bytes received, whatever their count and length fields claim.
 //!
 //! # Decisions
 //!
-//! - Binary clients recover by the numbers of their reports, which are in the log, and have no sequence numbers of their own. The
-//!   engine rejects commands of a session's former gateway, so a request without an answer after a logon was not executed.
+//! - Binary clients have no FIX-style sequence numbers. They recover by report number, which is stored in the
+//!   log. The engine rejects commands from a session's previous gateway, so a request that is still
+//!   unanswered when a logon completes was not executed.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! What an order must comply with in each instrument, and trading phases.
+//! Messages for each instrument's trading parameters (ticks, lots, price bands) and trading phase.
 
 use crate::record::records;
 use wire::auction::{CallReason, Corridor};
@@ -42,7 +42,8 @@ records! {
         highest_price: Price,
         /// The largest distance of an order's price from the reference price; 0 for any.
         collar: Price,
-        /// Around the price of the last auction, in hundredths of a percent; 0 for none. A trade outside interrupts trading.
+        /// Around the price of the last auction, in hundredths of a percent; 0 for none. A trade outside
+        /// interrupts trading.
         static_corridor: Corridor,
         /// The same around the reference price.
         dynamic_corridor: Corridor,
@@ -68,7 +69,8 @@ records! {
         subscribe: bool,
     }
 
-    /// The trading phase of an instrument. It has no report number, and is not sent again after a lost connection.
+    /// The trading phase of an instrument. It has no report number, and is not sent again after a lost
+    /// connection.
     #[derive(Copy)]
     PhaseChange = 37 {
         /// The number of the instrument.

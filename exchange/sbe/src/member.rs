@@ -1,4 +1,4 @@
-//! The types that a record's members can have: fields of fixed size, groups, and data of variable length.
+//! Codecs for the members of a record: fixed-size fields, repeating groups and variable-length data.
 
 use crate::record::{DecodeError, Record};
 use crate::schema::{MemberName, Schema};
@@ -21,10 +21,11 @@ use zerocopy::TryFromBytes;
 const NULL: u8 = u8::MAX;
 
 pub(crate) trait Member: Sized {
-    /// Its bytes in the block of fixed fields; 0 for a group and for data.
+    /// The member's size in the block of fixed fields, or 0 for groups and variable-length data.
     const BLOCK_LEN: usize;
 
-    /// Reads it from the beginning of the block, or else of what follows the block.
+    /// Consumes the member from the front of `block` if it is a fixed field, and otherwise from `rest`, the
+    /// bytes after the block.
     fn read(block: &mut &[u8], rest: &mut &[u8]) -> Result<Self, DecodeError>;
     fn write(&self, to: &mut Vec<u8>);
     fn describe(schema: &mut Schema, name: MemberName);
@@ -94,7 +95,7 @@ newtypes! {
     Outbound(u64), Price(i64), Qty(u64), Seq(u64), SessionId(u32), TradeId(u64),
 }
 
-/// The schema has the lengths 16 and 32.
+/// Use only the lengths 16 and 32: the XML schema defines just `Bytes16` and `Bytes32`.
 impl<const LEN: usize> Member for [u8; LEN] {
     const BLOCK_LEN: usize = LEN;
 
@@ -113,7 +114,7 @@ impl<const LEN: usize> Member for [u8; LEN] {
     }
 }
 
-/// An enum of one byte.
+/// An enum that is encoded as one byte.
 pub(crate) trait Choice: Copy + fmt::Debug {
     const NAME: &'static str;
 
@@ -208,7 +209,8 @@ choices! {
     Trading = "Trading",
 }
 
-/// Appends the header of a group. More entries than it can count make the message too long for any reader.
+/// Appends the header of a repeating group. Saturating the count is safe, because a message with that many
+/// entries exceeds the size limit and every reader rejects it.
 #[inline]
 pub(crate) fn write_group_header<R: Record>(to: &mut Vec<u8>, entries: usize) {
     (R::BLOCK_LEN as u16).write(to);
@@ -276,7 +278,8 @@ macro_rules! data {
                 rest.split_off(..len).map(Self::from).ok_or(DecodeError::CUT_OFF)
             }
 
-            /// More bytes than the length can count make the message too long for any reader.
+            /// Saturating the length prefix is safe, because a message with that much data exceeds the size
+            /// limit and every reader rejects it.
             #[inline]
             fn write(&self, to: &mut Vec<u8>) {
                 u16::try_from(self.len()).unwrap_or(u16::MAX).write(to);
@@ -290,11 +293,11 @@ macro_rules! data {
     };
 }
 data!(
-    /// A string in UTF-8. One as long as a UUID needs no allocation.
+    /// A UTF-8 string. Up to 40 bytes, enough for a UUID, are stored inline without allocating.
     Text(SmallVec<[u8; 40]>) = "VarString"
 );
 data!(
-    /// Bytes of any length.
+    /// Variable-length binary data.
     Bytes(Vec<u8>) = "VarData"
 );
 

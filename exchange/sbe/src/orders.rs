@@ -1,4 +1,4 @@
-//! Requests about orders, and their reports.
+//! Order entry requests and their reports.
 
 use crate::member::Member;
 use crate::record::{DecodeError, Record, enums, records};
@@ -126,7 +126,8 @@ records! {
 
     /// Cancels open orders of the session, or of its participant.
     MassCancel = 13 {
-        /// Session, Instrument or Account: the session's orders. Participant: those of all its sessions and keys.
+        /// Session, Instrument or Account: the session's orders. Participant: those of all its sessions and
+        /// keys.
         scope: MassScope,
         /// The number of the instrument or the account; otherwise 0.
         subject: u32,
@@ -138,7 +139,8 @@ records! {
         own_switch: bool,
         /// With the scope Participant: only the order with this number. Otherwise 0.
         order_id: OrderId,
-        /// With the scope Participant: its own kill switch. Stopped also rejects new orders; Allowed ends that, and cancels nothing.
+        /// With the scope Participant: its own kill switch. Stopped also rejects new orders; Allowed ends
+        /// that, and cancels nothing.
         trading: Option<Trading>,
         /// The API key or session whose request it is; 0 for the own session.
         on_behalf_of: SessionId,
@@ -146,7 +148,8 @@ records! {
         request_id: Text,
     }
 
-    /// A request that may be a retry. Client order ids expire with the trading day, so the engine rejects it with IdUnchecked if a day has ended since its first attempt.
+    /// A request that may be a retry. Client order ids expire with the trading day, so the engine rejects it
+    /// with IdUnchecked if a day has ended since its first attempt.
     DatedRequest = 25 {
         /// A `transact_time` that the client had received before it first sent the request.
         first_attempt: Nanos,
@@ -164,9 +167,11 @@ records! {
         original_id: Text,
     }
 
-    /// Asks for the open orders of the session, or of its participant. If there is none, it is rejected with UnknownOrder.
+    /// Asks for the open orders of the session, or of its participant. If there is none, it is rejected with
+    /// UnknownOrder.
     OpenOrdersRequest = 15 {
-        /// Session, Instrument or Account: the session's orders. Participant: those of all its sessions and keys.
+        /// Session, Instrument or Account: the session's orders. Participant: those of all its sessions and
+        /// keys.
         scope: MassScope,
         /// The number of the instrument or the account; otherwise 0.
         subject: u32,
@@ -176,8 +181,8 @@ records! {
         request_id: Text,
     }
 
-    /// What has happened to an order, and how it stands afterwards. Of an order that has ended, a status or a changed trade has only
-    /// instrument and side among the terms.
+    /// What has happened to an order, and how it stands afterwards. Of an order that has ended, a status or a
+    /// changed trade has only instrument and side among the terms.
     ExecutionReport = 30 {
         /// The number of the report in the session.
         report: u64,
@@ -219,7 +224,8 @@ records! {
         cancel_reason: Option<CancelReason>,
         /// In a list of open orders: how many follow this one.
         remaining: u32,
-        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one.
+        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not
+        /// act for that one.
         on_behalf_of: SessionId,
         /// The client order id that the order has now.
         client_order_id: Text,
@@ -245,7 +251,8 @@ records! {
         order_id: OrderId,
         /// The state of that order, if it is known.
         status: Option<OrderStatus>,
-        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one.
+        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not
+        /// act for that one.
         on_behalf_of: SessionId,
         /// The id of the request.
         request_id: Text,
@@ -263,7 +270,8 @@ records! {
         transact_time: Nanos,
         /// How many orders were cancelled.
         cancelled: u32,
-        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not act for that one.
+        /// The API key or session for which this one has sent the request. Otherwise 0, also if it may not
+        /// act for that one.
         on_behalf_of: SessionId,
         /// The id of the request.
         request_id: Text,
@@ -295,7 +303,8 @@ impl OrderTerms {
         Self { self_trade: None, ..Terms::limit(instrument, side, price, quantity).into() }
     }
 
-    /// The terms as the log has them. `self_trade` is for an order that names none.
+    /// Converts these terms to the log's representation. `self_trade` is the default self-trade prevention,
+    /// used if the order specifies none.
     #[inline]
     #[must_use]
     pub fn to_terms(self, self_trade: SelfTrade) -> Terms {

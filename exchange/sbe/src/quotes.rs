@@ -8,8 +8,8 @@ use wire::terms::SelfTrade;
 use wire::{AccountId, InstrumentId, Nanos, Outbound, Price, Qty};
 
 records! {
-    /// Enters, changes or cancels quotes. A session has at most one bid and one offer in an instrument. Their fills, and cancels that the
-    /// session has not asked for, are ExecutionReports with the id of the entry.
+    /// Enters, changes or cancels quotes. A session has at most one bid and one offer in an instrument. Their
+    /// fills, and cancels that the session has not asked for, are ExecutionReports with the id of the entry.
     MassQuote = 16 {
         /// What it does.
         action: QuoteAction,
@@ -57,7 +57,8 @@ records! {
         window_ms: u32,
         /// Both limits are in units of 10^-decimals, at most 12.
         quantity_decimals: u8,
-        /// The participant's quotes in the group are pulled when they have bought plus sold so much in a window; 0 for never.
+        /// The participant's quotes in the group are pulled when they have bought plus sold so much in a
+        /// window; 0 for never.
         quantity: Qty,
         /// The same for the difference between bought and sold.
         net_quantity: Qty,
@@ -80,7 +81,8 @@ records! {
         instrument: InstrumentId,
     }
 
-    /// Comes right before a QuoteReport. It says why quotes were pulled, or that an entry was rejected because of the protection.
+    /// Comes right before a QuoteReport. It says why quotes were pulled, or that an entry was rejected
+    /// because of the protection.
     #[derive(Copy)]
     ProtectionNotice = 34 {
         /// The number of that report.
@@ -93,8 +95,8 @@ records! {
         instrument: InstrumentId,
     }
 
-    /// The answer to a MassQuote, or the notice that the protection has pulled the quotes. Reports of fills and of pulled quotes come
-    /// before it.
+    /// The answer to a MassQuote, or the notice that the protection has pulled the quotes. Reports of fills
+    /// and of pulled quotes come before it.
     QuoteReport = 33 {
         /// The number of the report in the session.
         report: u64,
@@ -128,7 +130,7 @@ records! {
 }
 
 impl MassQuote {
-    /// These quotes, for the participant's first account.
+    /// Creates a mass quote for the participant's first account.
     pub fn new(id: impl Into<Text>, quotes: Vec<Quote>) -> Self {
         Self {
             action: QuoteAction::Quote,

@@ -1,10 +1,11 @@
-//! Tables of fields, from which come a struct, its codec and its part of the schema.
+//! Macros that generate a struct, its codec and its XML schema entry from one field table, so that the three
+//! cannot disagree.
 
 use crate::framing;
 use crate::schema::{Schema, member_name};
 use std::fmt;
 
-/// A message or an entry of a group: a block of fixed fields, then groups, then data.
+/// A message or a repeating-group entry: a block of fixed fields, then groups, then variable-length data.
 pub(crate) trait Record: Sized {
     const BLOCK_LEN: usize;
 
@@ -12,7 +13,7 @@ pub(crate) trait Record: Sized {
     fn write_record(&self, to: &mut Vec<u8>);
     fn describe_members(schema: &mut Schema);
 
-    /// `block_len` is the sender's, and may include fields of a later version.
+    /// Reads a record using the sender's `block_len`, which skips fields that a later schema version added.
     #[inline]
     fn read_record(block_len: usize, rest: &mut &[u8]) -> Result<Self, DecodeError> {
         let mut block = rest.split_off(..block_len.min(rest.len())).unwrap_or_default();
@@ -22,10 +23,10 @@ pub(crate) trait Record: Sized {
 
 /// A message of the schema.
 pub trait Message {
-    /// Its templateId.
+    /// The message's SBE `templateId`.
     const TEMPLATE: u16;
 
-    /// Appends it with its headers.
+    /// Appends the encoded message, including its headers.
     fn encode(&self, to: &mut Vec<u8>);
 }
 
@@ -46,9 +47,9 @@ enum Fault {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DecodeError {
     fault: Fault,
-    /// The innermost one.
+    /// The name of the innermost field that failed to decode.
     field: &'static str,
-    /// Of the outermost group, from 1; 0 outside of groups.
+    /// The one-based index of the failing entry in the outermost group, or 0 outside any group.
     entry: usize,
 }
 
@@ -72,7 +73,7 @@ impl DecodeError {
         Self { entry, ..self }
     }
 
-    /// Whether it is a message that this version of the schema does not have for its sender.
+    /// Whether the `templateId` is unknown for this direction in this version of the schema.
     #[must_use]
     pub const fn is_unknown_template(&self) -> bool {
         matches!(self.fault, Fault::Template(_))
@@ -100,7 +101,8 @@ impl fmt::Display for DecodeError {
 
 impl std::error::Error for DecodeError {}
 
-/// From `Name { member: Type, .. }`: a struct that is a [`Record`]. With `= templateId` it is a [`Message`] too.
+/// Generates a struct that implements [`Record`] from `Name { member: Type, .. }`. With `= templateId` after
+/// the name, it also implements [`Message`]. The doc comments become descriptions in the XML schema.
 macro_rules! records {
     ($(
         $(#[doc = $doc:literal])+ $(#[derive($($derived:ident),*)])?
@@ -152,7 +154,7 @@ macro_rules! records {
 }
 pub(crate) use records;
 
-/// Enums of one byte that the log does not have.
+/// Defines one-byte enums that exist only in this protocol. Those shared with the log come from `wire`.
 macro_rules! enums {
     ($($(#[$doc:meta])* $name:ident { $($(#[$value_doc:meta])* $variant:ident = $value:literal,)* })*) => {$(
         $(#[$doc])*
@@ -171,7 +173,7 @@ macro_rules! enums {
 }
 pub(crate) use enums;
 
-/// The messages of one side, as an enum.
+/// Generates an enum of all messages that one side can send, with its codec.
 macro_rules! families {
     ($($(#[$doc:meta])* $family:ident { $($module:ident::$name:ident,)* })*) => {$(
         $(#[$doc])*
@@ -183,10 +185,10 @@ macro_rules! families {
         }
 
         impl $family {
-            /// Reads a message.
+            /// Decodes a framed message.
             ///
             /// # Errors
-            /// It is none of these, or does not agree with the schema.
+            /// The `templateId` is not one of this enum's messages, or the body does not match the schema.
             #[inline]
             pub fn decode(Frame { header, mut body }: Frame<'_>) -> Result<Self, DecodeError> {
                 match header.template {
@@ -197,7 +199,7 @@ macro_rules! families {
                 }
             }
 
-            /// Appends it with its headers.
+            /// Appends the encoded message, including its headers.
             pub fn encode(&self, to: &mut Vec<u8>) {
                 match self {
                     $(Self::$name(message) => message.encode(to),)*

@@ -1,11 +1,12 @@
-//! The XML schema, written from the tables of the messages. `docs/binary-kit/lockstep.xml` is a copy that a test compares.
+//! Generates the XML schema from the message tables. A test checks that `docs/binary-kit/lockstep.xml`
+//! matches the output.
 
 use crate::framing::{SCHEMA_ID, SCHEMA_VERSION};
 use crate::record::Record;
 use crate::{ClientMessage, GatewayMessage, Message};
 use std::collections::BTreeMap;
 
-/// A name as Rust has it, and its description.
+/// A member's Rust name and its description.
 pub(crate) type MemberName = (&'static str, &'static str);
 
 const BASIC_TYPES: &str = r#"    <composite name="messageHeader">
@@ -38,7 +39,7 @@ const BASIC_TYPES: &str = r#"    <composite name="messageHeader">
     <type name="Bytes32" primitiveType="uint8" length="32"/>
 "#;
 
-/// The schema of all messages, for the code generators of SBE.
+/// Returns the XML schema of all messages, as input for SBE code generators.
 #[must_use]
 pub fn schema() -> String {
     let mut schema = Schema::default();
@@ -54,12 +55,13 @@ pub fn schema() -> String {
     )
 }
 
-/// The parts of the schema so far.
+/// Accumulates the XML while the messages describe themselves.
 #[derive(Default)]
 pub(crate) struct Schema {
     enums: BTreeMap<&'static str, String>,
     messages: BTreeMap<u16, String>,
-    /// The lines of the message that is being described, how deep the next one is nested, and the id of its last member.
+    /// The XML of the current message so far. `depth` is the next line's nesting level, and `last_id` is the
+    /// last member id assigned.
     lines: String,
     depth: usize,
     last_id: u16,
@@ -100,7 +102,7 @@ impl Schema {
     pub(crate) fn choice(&mut self, name: &'static str, values: impl Iterator<Item = (String, u8)>) {
         let mut xml = format!("    <enum name=\"{name}\" encodingType=\"uint8\">\n");
         for (mut value_name, value) in values {
-            // `true` and `false` are keywords of most languages.
+            // Capitalize the name, because `true` and `false` are keywords in most target languages.
             value_name[..1].make_ascii_uppercase();
             xml += &format!("      <validValue name=\"{value_name}\">{value}</validValue>\n");
         }
@@ -126,7 +128,7 @@ impl Schema {
     }
 }
 
-/// A doc comment as the value of an attribute, with the schema's spelling of the names in it.
+/// Escapes a doc comment for use as an XML attribute, and converts backticked names to their schema spelling.
 fn escaped(description: &str) -> String {
     let parts = description.trim().split('`').enumerate();
     let text: String =
@@ -134,14 +136,16 @@ fn escaped(description: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('"', "&quot;")
 }
 
-/// The schema's name of a member.
+/// Converts a member's Rust name to its camelCase schema name, avoiding names that break code generators.
 pub(crate) fn member_name(name: &str) -> String {
     let name = match name {
-        // A keyword of C#.
+        // `event` is a keyword in C#.
         "event" => "event_number",
-        // Generators write a method `requestId` for it, and the message has such a field.
+        // For a field `request`, generators emit a method `requestId`, which clashes with that field of the
+        // same message.
         "request" => "request_kind",
-        // Generators nest a class for each group in that of its message, and the two must differ in name.
+        // Generators nest a group's class inside its message's class, so this group cannot share the name of
+        // the `Markets` message.
         "markets" => "market_list",
         other => other,
     };

@@ -1,4 +1,4 @@
-//! The messages of a session itself, and reference data.
+//! Session-level messages (logon, heartbeat, logout, reject) and reference data.
 
 use crate::Text;
 use crate::record::{enums, records};
@@ -14,7 +14,8 @@ enums! {
         TooLong = 2,
         /// A value in it is not allowed.
         Invalid = 3,
-        /// The exchange is overloaded or halted, or the session has exceeded its quota. The same message may be accepted later.
+        /// The exchange is overloaded or halted, or the session has exceeded its quota. The same message may
+        /// be accepted later.
         Busy = 4,
     }
 }
@@ -23,7 +24,8 @@ records! {
     /// The first message of a client.
     #[derive(Default)]
     Logon = 1 {
-        /// The last report that the client has. Later ones are sent again. With 0 the gateway continues where it, or another one, has stopped.
+        /// The last report that the client has. Later ones are sent again. With 0 the gateway continues where
+        /// it, or another one, has stopped.
         last_report: u64,
         /// Seconds after which each side sends a Heartbeat if it has sent nothing else.
         heartbeat_seconds: u16,
@@ -31,7 +33,8 @@ records! {
         cancel_when: Option<CancelWhen>,
         /// With a `cancel_when` other than Never: the milliseconds that the client has to come back.
         cancel_after_ms: u32,
-        /// Shows that the client has a token, for acting for others: BLAKE3 in its mode derive_key over the token, with the context "lockstep token proof". Zeros for none.
+        /// Shows that the client has a token, for acting for others: BLAKE3 in its mode derive_key over the
+        /// token, with the context "lockstep token proof". Zeros for none.
         token_proof: [u8; 32],
         /// The CompID of the session.
         comp_id: Text,
@@ -46,13 +49,14 @@ records! {
         last_report: u64,
     }
 
-    /// The client has every report up to its Logon. A request of an earlier connection that has no answer by now was not executed, and
-    /// never will be.
+    /// The client has every report up to its Logon. A request of an earlier connection that has no answer by
+    /// now was not executed, and never will be.
     #[derive(Copy)]
     Synchronized = 3 {
         /// The position for the next Logon, until another report arrives.
         last_report: u64,
-        /// False if the exchange no longer has some of the reports, or the Logon had 0 and earlier connections have had reports. Then a request without an answer may have been executed.
+        /// False if the exchange no longer has some of the reports, or the Logon had 0 and earlier
+        /// connections have had reports. Then a request without an answer may have been executed.
         complete: bool,
     }
 
@@ -63,14 +67,16 @@ records! {
         reply: bool,
     }
 
-    /// Ends the session or rejects a Logon, from either side. The other side answers the end of a session with a Logout.
+    /// Ends the session or rejects a Logon, from either side. The other side answers the end of a session
+    /// with a Logout.
     #[derive(Default)]
     Logout = 5 {
         /// The reason.
         text: Text,
     }
 
-    /// The gateway has rejected a message, and nothing was done. This can overtake the answers to earlier messages.
+    /// The gateway has rejected a message, and nothing was done. This can overtake the answers to earlier
+    /// messages.
     Reject = 6 {
         /// The number of the message on this connection. The Logon is number 1.
         message_number: u64,

@@ -1,10 +1,14 @@
-//! The first answer to a request to the ledger, as the index stores it beside the id.
+//! The original response to a ledger request, stored with its id so that a retry can get the same outcome.
 
 use wire::Money;
 use wire::batch::FirstAnswer;
 
-/// The fingerprint, then 128 bits: the kind, the reason, and the amount or the rest of the refusal. No amount needs more than 106 bits.
-/// It is zero for orders, for requests from before rules 6, and in the files of release 0.2.
+/// A `FirstAnswer` packed into three words. The first is the request's fingerprint. The other 128 bits hold
+/// the operation kind, the reject reason, and either the amount (at most 106 bits) or a rejection's leg and
+/// detail.
+///
+/// All words are zero for orders, for requests from before rules version 6, and in files written by release
+/// 0.2.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct StoredAnswer(pub(crate) [u64; 3]);
 

@@ -1,7 +1,8 @@
-//! Copies the index of a gateway that runs, for one that has none.
+//! Copies the index of a running gateway, to seed a gateway that has none.
 //!
-//! Runs never change, and are removed only once the state file names none of them. So if the state file is the same before and after all
-//! its runs were opened, these are whole and belong together, also if the gateway writes meanwhile.
+//! Runs are immutable, and are deleted only after the state file stops listing them. If the state file is
+//! unchanged after all its runs have been opened, those runs therefore form a consistent index, even though
+//! the gateway keeps writing.
 
 use crate::index::{NEW_STATE, STATE, file_name};
 use crate::run::Run;
@@ -12,42 +13,43 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// Bytes that are copied at once.
+/// The size of the copy buffer.
 const CHUNK: usize = 1 << 20;
-/// Bytes after which the disk is waited for.
+/// The destination file is synced after this many bytes.
 const BYTES_PER_SYNC: u64 = 64 << 20;
-/// How often the state is read again because it has changed. A gateway writes it every few seconds at the most.
+/// How many times to retry if the state file changes while its runs are being opened. A gateway rewrites it
+/// at most every few seconds.
 const ATTEMPTS: usize = 100;
 
-/// The copied index.
+/// A summary of a completed copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CopiedIndex {
-    /// Its ids.
+    /// The number of ids copied.
     pub ids: u64,
-    /// Its files of ids.
+    /// The number of run files copied.
     pub files: usize,
-    /// Their bytes.
+    /// The total size of the run files.
     pub bytes: u64,
-    /// The events that it has. A gateway that opens the copy applies those behind them.
+    /// The last event that the copy covers. A gateway that opens the copy resumes after it.
     pub applied: AppliedEvents,
 }
 
 /// Why an index was not copied.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
-    /// There is none.
+    /// The source directory has no index.
     #[error(
         "{} has no index of used ids yet: the gateway writes it a minute after its start, and when it stops",
         .0.display()
     )]
     NoIndex(PathBuf),
-    /// The other directory has files.
+    /// The destination directory is not empty.
     #[error("{} is not empty: name a new directory, or remove the files in it if its gateway has stopped", .0.display())]
     NotEmpty(PathBuf),
-    /// A gateway uses the other directory.
+    /// A running gateway has locked the destination directory.
     #[error("{} belongs to a gateway that runs: stop that gateway first", .0.display())]
     InUse(PathBuf),
-    /// The state changed with each attempt.
+    /// The source's state file changed during every attempt.
     #[error("the index in {} changes all the time: try again", .0.display())]
     Changing(PathBuf),
     /// A file cannot be read or written, or is damaged.
@@ -64,11 +66,11 @@ fn failed(path: PathBuf) -> impl FnOnce(io::Error) -> CopyError {
     move |source| CopyError::File { path, source }
 }
 
-/// Copies an index into a new or empty directory. The gateway of the first one may run.
+/// Copies an index into a new or empty directory. The source gateway may keep running.
 ///
 /// # Errors
-/// There is no index, the new directory is in use, or a file cannot be copied. Then the copy has no state file, and a gateway that opens it
-/// sets its index up from the events.
+/// The source has no index, the destination is in use, or a file cannot be copied. A failed copy has no state
+/// file, so a gateway that opens it rebuilds the index from the events.
 pub fn copy_index(from: &Path, to: &Path) -> Result<CopiedIndex, CopyError> {
     let (bytes, state, runs) = open_runs(from)?;
     let mut directory = Directory::open(to).map_err(|error| match error.kind() {
@@ -98,7 +100,7 @@ pub fn copy_index(from: &Path, to: &Path) -> Result<CopiedIndex, CopyError> {
 
 type OpenRuns = (Vec<u8>, SavedState, Vec<(u32, File)>);
 
-/// Opens all files that belong to one state.
+/// Reads the state file and opens every run that it lists, retrying if the state changes meanwhile.
 fn open_runs(from: &Path) -> Result<OpenRuns, CopyError> {
     let path = from.join(STATE);
     let read_state = || match std::fs::read(&path) {
@@ -119,7 +121,7 @@ fn open_runs(from: &Path) -> Result<OpenRuns, CopyError> {
     Err(CopyError::Changing(from.into()))
 }
 
-/// Copies a file that may have lost its name. Returns its length.
+/// Copies a file through its open handle, because the gateway may have unlinked it since. Returns its length.
 fn copy_file(from: &File, directory: &mut Directory, name: &str) -> io::Result<u64> {
     let (length, mut copied) = (from.metadata()?.len(), 0);
     let mut to: DiskFile = directory.create(name)?;

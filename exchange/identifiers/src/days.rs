@@ -1,4 +1,5 @@
-//! Which ids still count after a trading day has ended: those of orders that were open then, and all of the ledger.
+//! Id expiry at the end of a trading day. Client order ids expire unless their order is still open. Ledger
+//! ids never expire.
 
 use std::sync::Arc;
 use wire::Seq;
@@ -22,16 +23,16 @@ impl OpenOrders {
     }
 }
 
-/// The age of the ids in a table or file.
+/// The expiry class shared by all ids in a table or run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Age {
-    /// They are of the present trading day, and all count.
+    /// Client order ids from the current trading day. All are live.
     Present,
-    /// They are of former days. Those of [`OpenOrders`] count.
+    /// Client order ids from earlier days. Only those that belong to [`OpenOrders`] are live.
     Former,
-    /// The same, and there are no others among them any more.
+    /// Client order ids from earlier days, after a merge has dropped the expired ones. All are live.
     Reduced,
-    /// They are of requests to the ledger, and count for good.
+    /// Ledger ids, which never expire.
     Lasting,
 }
 
@@ -41,13 +42,13 @@ impl Age {
         if self == Self::Lasting { self } else { Self::Former }
     }
 
-    /// Whether an id of this age counts, which stands for this order.
+    /// Whether an id of this age that belongs to `order` is still live.
     pub(crate) fn counts(self, order: Seq, open: &OpenOrders) -> bool {
         self != Self::Former || open.contains(order)
     }
 }
 
-/// Ids of one age.
+/// A table or run, tagged with the age of its ids.
 pub(crate) struct Aged<T> {
     pub(crate) ids: Arc<T>,
     pub(crate) age: Age,

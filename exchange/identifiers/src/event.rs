@@ -1,18 +1,20 @@
-//! What an event means for the index. `docs/internals/matching.md` has the rules: an accepted order, a replace and a cancel use their id up. At the
-//! end of the trading day the ids of ended orders are free again, while an open order keeps all that it has or had. `ledger` has the ids
-//! of requests to the ledger.
+//! Reduces each event to its effect on the id index.
+//!
+//! An accepted order, replace or cancel consumes its client order id. When the trading day ends, the ids of
+//! finished orders become free again, while an open order keeps its current and all earlier ids
+//! (`docs/internals/matching.md`). The `ledger` module handles ledger ids.
 
 use crate::ledger::UsedRequest;
 use crate::state::AppliedEvents;
 use wire::event::{Accepted, CancelReason, Cancelled, Filled, OrderView, Replaced};
 use wire::{ClOrdId, Event, EventData, FrameError, OrderId, ParticipantId, Qty, SessionId};
 
-/// What the index needs of an event. It is small, so that one thread can queue many for another.
+/// The part of an event that the index needs. It is small, so that many can be queued between threads.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct IdEvent {
-    /// The number of the event, and its cause.
+    /// The event's number and the position of its originating command.
     pub position: AppliedEvents,
-    /// It is a transfer of a compact event, and another one follows under the same position.
+    /// Whether more transfers of the same compact event follow. They all share one position.
     pub is_continued: bool,
     pub(crate) session: SessionId,
     pub(crate) effect: Effect,
@@ -22,13 +24,13 @@ pub struct IdEvent {
 pub(crate) enum Effect {
     #[default]
     None,
-    /// An order has used its id, and is open.
+    /// A new order consumed its id and is now open.
     Accepted(OrderId, ClOrdId),
-    /// A replace has used its id, and the order stays open.
+    /// A replace consumed its id, and the order stays open.
     Replaced(OrderId, ClOrdId),
-    /// An order has ended, by a request with this id.
+    /// A cancel or replace consumed this id and closed the order.
     EndedBy(OrderId, ClOrdId),
-    /// An order has ended otherwise.
+    /// An order closed without consuming an id, for example by a fill or a mass cancel.
     Ended(OrderId),
     DayEnded,
     SessionAssigned(SessionId, ParticipantId),
@@ -36,10 +38,10 @@ pub(crate) enum Effect {
 }
 
 impl IdEvent {
-    /// Passes on what matters of an event, or of each transfer of a compact one.
+    /// Calls `take` with the event's effect on the index. A compact event yields one call per transfer.
     ///
     /// # Errors
-    /// The event cannot be read.
+    /// The event cannot be decoded.
     #[inline]
     pub fn read(event: &Event<'_>, mut take: impl FnMut(Self)) -> Result<(), FrameError> {
         let header = event.header();
@@ -55,7 +57,7 @@ impl IdEvent {
                 take(with(Effect::Ledger(UsedRequest::of_compact(&body, step)), remaining));
             }
         } else {
-            // A drop copy is an event of another session.
+            // Ignore drop copies: the ids in them belong to a different session from the one in the header.
             let effect = if header.copied().is_some() { Effect::None } else { Effect::of(event)? };
             take(with(effect, header.remaining_parts()));
         }
@@ -70,7 +72,7 @@ impl Effect {
         Ok(if let Some(Accepted { order }) = event.body() {
             Self::Accepted(order.order, order.cl_ord_id)
         } else if let Some(Cancelled { order, request, reason, .. }) = event.body() {
-            // A mass cancel uses up no id.
+            // Only a request to cancel a single order consumes an id. A mass cancel does not.
             if *reason == CancelReason::Requested {
                 Self::EndedBy(order.order, *request)
             } else {

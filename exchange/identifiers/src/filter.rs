@@ -5,30 +5,33 @@ use crate::hash::IdHash;
 use memory::ReservedVec;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Bits for each id, if there is memory for them. Then one of some 200 unused ids is taken for a used one.
+/// Filter bits per id, memory permitting. The false-positive rate is about 1 in 200.
 const BITS_PER_ID: u64 = 12;
-/// An index has many small filters and asks them all, so theirs take one of some 2,000 for a used one.
+/// Bits per id in small filters. A lookup probes many of these, so they get a lower false-positive rate of
+/// about 1 in 2,000.
 const BITS_PER_ID_OF_SMALL: u64 = 18;
-/// A batch waits for the disk if any of its ids is mistaken, so the ledger's filters take one of some 6,000.
+/// Bits per ledger id. One false positive makes a whole batch wait for the disk, so the rate is lowered to
+/// about 1 in 6,000.
 const BITS_PER_ID_OF_LEDGER: u64 = 24;
-/// The most ids of a small filter.
+/// A filter with up to this many ids counts as small.
 const SMALL: u64 = 1 << 22;
-/// Bits that an id sets. Nine bits of its hash choose each, and seven times nine make one word.
+/// The number of bits set per id. Each probe uses nine hash bits, so seven probes fit into one 64-bit word.
 const PROBES: u32 = 7;
 
-/// The bits of some ids.
+/// One cache line of the filter.
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C, align(64))]
 pub(crate) struct FilterBlock([u64; 8]);
 
-/// A large filter has a multiple of so many blocks, so that it can shrink to a part of its size.
+/// A large filter's block count is a multiple of this, so that `shrink_to` can divide it by a power of two.
 const FOLD: u64 = 1 << 10;
 
 const BLOCKS_OF_HUGE_PAGE: usize = (2 << 20) / size_of::<FilterBlock>();
 
 const BLOCK_BITS: u64 = 8 * size_of::<FilterBlock>() as u64;
 
-/// Its memory is mapped by itself, so that the system gets it back: an allocator keeps the room between filters of many sizes.
+/// The Bloom filter of one run. It has its own memory mapping, so that dropping it returns the memory to the
+/// OS. Filters of many different sizes would fragment the heap.
 pub(crate) struct Filter(ReservedVec<FilterBlock>);
 
 fn blocks_for(ids: u64, age: Age) -> u64 {
@@ -40,14 +43,15 @@ fn blocks_for(ids: u64, age: Age) -> u64 {
     (ids * bits).div_ceil(BLOCK_BITS).max(1)
 }
 
-/// The most bytes for another filter, if all may take `limit` and the others take `taken`.
+/// The byte budget for a new filter, given the total `limit` and the bytes `taken` by existing filters.
 ///
-/// Each gets a quarter of what is left, so there is always some for the next. Small files come last, and so have more bits for each id
-/// than the large ones.
+/// Each filter gets up to a quarter of what is left, so some always remains for the next. Small runs are
+/// created last, and end up with more bits per id than large ones.
 pub(crate) fn allowance(limit: usize, taken: usize) -> usize {
-    // The filter of a merge exists beside those that it replaces.
+    // Reserve this much for a merge, whose new filter coexists with the ones that it replaces.
     let most = limit / 8;
-    // What a filter gets when nothing is left, as after the limit was lowered. There is room for 64 of these.
+    // The minimum that a filter gets even if the budget is exhausted, for example after the limit was
+    // lowered. Reserve enough for 64 such filters.
     let least = limit / 1024;
     ((limit - most - 64 * least).saturating_sub(taken) / 4).clamp(least, most)
 }
@@ -66,7 +70,8 @@ impl Filter {
         let blocks = self.0.len() as u64;
         let fits = |parts: &u64| blocks.is_multiple_of(*parts) && blocks / parts >= blocks_for(ids, age);
         let Some(parts) = (1..=FOLD.ilog2()).rev().map(|power| 1 << power).find(fits) else { return };
-        // The blocks that become one are neighbours, as the high words of their ids are.
+        // OR adjacent blocks together. Block indexes are proportional to the hash's high word, so each id
+        // still maps to the block that holds its bits.
         let mut small = Self::with_blocks(self.0.len() / parts as usize);
         for (merged, chunk) in small.0.iter_mut().zip(self.0.chunks(parts as usize)) {
             for block in chunk {
@@ -78,7 +83,8 @@ impl Filter {
 
     /// An empty filter of this many blocks.
     pub(crate) fn with_blocks(blocks: usize) -> Self {
-        // Each look-up reads every filter somewhere, and ordinary pages take longer to find than to read.
+        // Round larger filters up to whole huge pages. Each lookup probes every filter at a random offset,
+        // and with ordinary pages the TLB miss costs more than the read.
         let room = if blocks < BLOCKS_OF_HUGE_PAGE / 4 {
             blocks
         } else {
@@ -101,7 +107,8 @@ impl Filter {
         self.0.as_mut_bytes()
     }
 
-    /// The high word chooses the block. Ids are sorted by it, so a merge fills the filter from its beginning to its end.
+    /// Picks the block from the hash's high word. Runs are sorted by that word, so a merge fills the filter
+    /// sequentially.
     fn block_of(&self, hash: IdHash) -> usize {
         ((u128::from(hash.high) * self.0.len() as u128) >> 64) as usize
     }
@@ -120,17 +127,17 @@ impl Filter {
         Self::bits(hash).for_each(|(word, bit)| block[word] |= bit);
     }
 
-    /// Starts to load what [`Filter::may_contain`] reads.
+    /// Prefetches the cache line that [`Filter::may_contain`] will read.
     #[inline]
     pub(crate) fn prefetch(&self, hash: IdHash) {
         memory::prefetch(&self.0, self.block_of(hash));
     }
 
-    /// False: the id was never inserted.
+    /// Returns `false` if the id was definitely never inserted. `true` may be a false positive.
     #[inline]
     pub(crate) fn may_contain(&self, hash: IdHash) -> bool {
         let block = &self.0[self.block_of(hash)].0;
-        // Each bit is set as often as not, so a branch for each would be mispredicted.
+        // Test all bits without branching. About half of the bits are set, so an early exit would mispredict.
         Self::bits(hash).fold(0, |missing, (word, bit)| missing | !block[word] & bit) == 0
     }
 }

@@ -1,20 +1,22 @@
-//! Ids with their owners as hashes of 127 bits. Of a billion ids, two have the same hash with a probability of 3·10⁻²¹.
+//! The index stores a 127-bit hash of each id and its owner instead of the id itself. The probability of any
+//! collision among a billion ids is 3·10⁻²¹.
 
 use crate::answer::StoredAnswer;
 use twox_hash::XxHash3_64;
 use wire::{ClOrdId, ParticipantId, Seq, SessionId};
 use zerocopy::IntoBytes;
 
-/// Who has used an id. Two owners can use the same id.
+/// The scope in which an id must be unique. Different owners can use the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum IdOwner {
     /// Client order ids belong to a session.
     Session(SessionId),
-    /// Ids of requests to the ledger belong to a participant.
+    /// Ledger ids (idempotency keys) belong to a participant.
     Participant(ParticipantId),
 }
 
-/// The bit of a hash that tells ids of requests to the ledger from those of orders. Filters and tables use the others.
+/// The bit in a hash's low word that is set for ledger ids and clear for order ids. Filters and tables index
+/// by the other bits.
 const OF_LEDGER: u64 = 1 << 63;
 
 /// The hash of an id and its owner.
@@ -25,18 +27,18 @@ pub(crate) struct IdHash {
 }
 
 impl IdHash {
-    /// Whether the id is of a request to the ledger. Then it is used up for good.
+    /// Whether this is the id of a ledger request, which never expires.
     pub(crate) fn is_of_ledger(self) -> bool {
         self.low & OF_LEDGER != 0
     }
 }
 
-/// A used id.
+/// An index entry for an id that a client has used.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct UsedId {
     pub(crate) hash: IdHash,
-    /// The command that the id stands for: the first request to the ledger with it, or that of its order, which has the same number.
-    /// Never 0.
+    /// For a ledger id, the sequence number of the first command that used it. For a client order id, that of
+    /// the command that created the order, which equals the order id. Never 0.
     pub(crate) command: Seq,
     pub(crate) answer: StoredAnswer,
 }

@@ -1,4 +1,7 @@
-//! The index: it takes ids in, writes them to the disk, merges its files, and publishes all for readers.
+//! The write side of the index: inserts ids, flushes them to sorted runs, and merges the runs.
+//!
+//! After every structural change, it publishes a new snapshot of its tables and runs, so readers never wait
+//! for a flush or a merge. Merged runs are deleted only once a new state file has stopped listing them.
 
 use crate::days::{Age, Aged, OpenOrders};
 use crate::filter;
@@ -18,17 +21,19 @@ type AgedRuns<F> = Vec<Aged<Run<F>>>;
 
 pub(crate) const STATE: &str = "STATE";
 pub(crate) const NEW_STATE: &str = "STATE.new";
-/// Runs of the same class that become one. Each class has runs this many times as large as the one before.
+/// The fan-in of size-tiered compaction: this many runs of one size class are merged into one. It is also the
+/// size ratio between classes.
 const RUNS_PER_MERGE: usize = 4;
 
-/// How much memory an index takes.
+/// Limits on the memory that an index uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IndexLimits {
-    /// Ids that are gathered in memory before they are written, 48 bytes each.
+    /// How many ids are buffered in memory before they are flushed to disk. Each takes 48 bytes.
     pub recent_ids: usize,
-    /// How often so many ids can stay in memory while the disk does not take them, 48 bytes each.
+    /// How many full tables of recent ids may queue in memory while disk writes fail. Each id takes 48 bytes.
     pub waiting_tables: usize,
-    /// The most bytes of all filters of client order ids, also during a merge, and as many again for ids of the ledger.
+    /// The limit on the total size of the Bloom filters, including during a merge. It applies separately to
+    /// client order ids and to ledger ids.
     pub filter_bytes: usize,
 }
 
@@ -38,42 +43,42 @@ impl Default for IndexLimits {
     }
 }
 
-/// Why an index cannot go on at the moment.
+/// Why flushing or merging the index failed.
 #[derive(Debug, thiserror::Error)]
 pub enum IdIndexError {
-    /// A file is damaged: the index must be [set up again](crate::OrderIds::clear).
+    /// A file is corrupt, so the index must be [cleared](crate::OrderIds::clear) and rebuilt.
     #[error("a file of the index is damaged: {0}")]
     Damaged(io::Error),
-    /// The disk takes nothing. What was not written stays in memory, and the next call tries again.
+    /// A disk write failed. Unwritten ids stay in memory, and the next call retries.
     #[error("the index cannot be written: {0}")]
     Unwritable(io::Error),
 }
 
-/// A merge under way.
+/// A merge in progress.
 struct RunningMerge<F> {
     /// The number of the new run.
     number: u32,
     merge: Merge<F>,
     /// The age of the new run, unless a trading day ends meanwhile.
     age: Age,
-    /// The trading days that had ended when it began.
+    /// The value of `IdIndex::days` when the merge began, to detect a trading day ending during the merge.
     days: u64,
 }
 
 /// The size of an index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct IndexSize {
-    /// Ids. Those that were added again after a crash can count twice until they are merged.
+    /// The total number of ids. Ids reinserted after a crash can count twice until their runs are merged.
     pub ids: u64,
-    /// Those of them that are of requests to the ledger.
+    /// How many of `ids` are ledger ids.
     pub ledger_ids: u64,
     /// Ids that are not on the disk yet.
     pub unwritten: u64,
-    /// Files.
+    /// The number of run files.
     pub files: u64,
-    /// Their bytes.
+    /// The total size of the run files.
     pub disk_bytes: u64,
-    /// Bytes of memory for filters, places of blocks, and ids that are not on the disk.
+    /// The memory used by Bloom filters, block indexes and tables that are waiting to be flushed.
     pub memory_bytes: u64,
 }
 
@@ -83,13 +88,15 @@ pub(crate) struct IdIndex<S: IdStorage> {
     cluster: u64,
     pub(crate) hasher: IdHasher,
     published: PublishedIds<S::File>,
-    /// Snapshots that readers may still use.
+    /// Replaced snapshots that readers may still hold. Keeping a reference ensures that this thread frees
+    /// them, not a reader.
     retired: Vec<Arc<Snapshot<S::File>>>,
     recent: Arc<RecentIds>,
-    /// The table before it, which becomes the next one. Mapping new memory for each would hold up other threads.
+    /// The previous `recent` table, kept for reuse. Mapping fresh memory for each table would stall other
+    /// threads.
     former: Option<Arc<RecentIds>>,
     recent_len: usize,
-    /// Recent ids of requests to the ledger.
+    /// How many of the ids in `recent` are ledger ids.
     recent_ledger_ids: usize,
     /// Full tables that are not on the disk yet, oldest first.
     waiting: Vec<Aged<SortedIds>>,
@@ -97,10 +104,10 @@ pub(crate) struct IdIndex<S: IdStorage> {
     merge: Option<RunningMerge<S::File>>,
     /// The orders that were open when the last trading day ended.
     day_orders: Arc<OpenOrders>,
-    /// Trading days that have ended since the start.
+    /// How many trading days have ended since the index was opened.
     days: u64,
     next_run: u32,
-    /// Runs that the state file still names, and the index no longer needs.
+    /// Runs that are no longer needed, but cannot be deleted while the state file may still list them.
     obsolete: Vec<u32>,
 }
 
@@ -109,8 +116,8 @@ pub(crate) fn file_name(run: u32) -> String {
 }
 
 impl<S: IdStorage> IdIndex<S> {
-    /// Opens the index of a cluster, or begins an empty one if there is none that can be used. `seeds` must be random:
-    /// an empty index hashes with them.
+    /// Opens a cluster's index, or starts an empty one if it is missing or corrupt. `seeds` must be random;
+    /// they become the hash seeds of a new index.
     pub(crate) fn open(
         mut storage: S,
         cluster: u64,
@@ -193,7 +200,7 @@ impl<S: IdStorage> IdIndex<S> {
         self.retired.retain(|snapshot| Arc::strong_count(snapshot) > 1);
     }
 
-    /// Starts to load what [`IdIndex::insert`] reads.
+    /// Prefetches the memory that [`IdIndex::insert`] will touch for this id.
     pub(crate) fn prefetch(&self, id: &UsedId) {
         self.recent.prefetch_insert(id.hash);
     }
@@ -217,12 +224,12 @@ impl<S: IdStorage> IdIndex<S> {
         self.recent.set_complete_to(command);
     }
 
-    /// Whether the recent ids are to be written.
+    /// Whether the table of recent ids is due to be flushed.
     pub(crate) fn is_table_full(&self) -> bool {
         self.recent_len >= self.limits.recent_ids
     }
 
-    /// Whether the disk has not taken ids for so long that no more may be added.
+    /// Whether the backlog of unwritten ids has reached its limit, so that the caller must stop inserting.
     pub(crate) fn is_full(&self) -> bool {
         self.waiting_ids() >= self.limits.waiting_tables * self.recent.capacity()
     }
@@ -232,7 +239,7 @@ impl<S: IdStorage> IdIndex<S> {
     }
 
     fn empty_table(&mut self) -> RecentIds {
-        // A reader that has not refreshed since still uses the former one.
+        // Reuse the previous table, unless a reader that has not refreshed yet still holds it.
         let Some(mut table) = self.former.take().and_then(Arc::into_inner) else {
             return RecentIds::new(self.limits.recent_ids, self.complete_to());
         };
@@ -260,8 +267,8 @@ impl<S: IdStorage> IdIndex<S> {
         }
     }
 
-    /// A trading day has ended: of all client order ids so far, only those of these orders count from here on. The others
-    /// leave the disk with the next merge.
+    /// Ends the trading day, which expires all client order ids except those of `open_orders`. The next merge
+    /// removes the expired ids from disk.
     pub(crate) fn end_day(&mut self, open_orders: Vec<Seq>) {
         self.begin_table();
         self.waiting.iter_mut().for_each(|table| table.age = table.age.after_day());
@@ -271,7 +278,7 @@ impl<S: IdStorage> IdIndex<S> {
         self.publish();
     }
 
-    /// Forgets all ids.
+    /// Removes all ids.
     pub(crate) fn clear(&mut self) {
         self.abort_merge();
         self.obsolete.extend(self.runs.drain(..).map(|run| run.ids.number()));
@@ -282,7 +289,8 @@ impl<S: IdStorage> IdIndex<S> {
         self.publish();
     }
 
-    /// Begins a run of this many ids and this age, which will replace the runs `merged`.
+    /// Creates the writer for a run of up to `ids` ids. It will replace the runs in `merged`, so their
+    /// filters do not count against its filter budget.
     fn new_run(
         &mut self,
         ids: u64,
@@ -298,7 +306,7 @@ impl<S: IdStorage> IdIndex<S> {
         Ok(RunWriter::new(number, file, (ids, age), filter::allowance(self.limits.filter_bytes, taken)))
     }
 
-    /// Removes files. One that stays is removed at the next start.
+    /// Deletes run files on a best-effort basis. Leftovers are deleted at the next start.
     fn remove(&mut self, runs: impl IntoIterator<Item = u32>) {
         for run in runs {
             if let Err(error) = self.storage.remove(&file_name(run)) {
@@ -307,9 +315,10 @@ impl<S: IdStorage> IdIndex<S> {
         }
     }
 
-    /// Writes all ids to the disk, the recent ones too.
+    /// Flushes all ids to disk, including a partly filled table of recent ids.
     pub(crate) fn write_all(&mut self) -> Result<(), IdIndexError> {
-        // While the disk takes nothing, the recent ids stay together.
+        // Flush the backlog first. If writes are failing, this returns early, so that retries do not split
+        // the recent ids into many small tables.
         self.write_waiting()?;
         self.begin_table();
         self.write_waiting()
@@ -325,7 +334,7 @@ impl<S: IdStorage> IdIndex<S> {
             match written {
                 Ok(run) => self.runs.push(Aged { ids: Arc::new(run), age }),
                 Err(error) => {
-                    // What it has of the file is of no use, and may take the last room.
+                    // Delete the partial file, which may be occupying the last free disk space.
                     self.remove([self.next_run - 1]);
                     return Err(IdIndexError::Unwritable(error));
                 }
@@ -336,7 +345,8 @@ impl<S: IdStorage> IdIndex<S> {
         Ok(())
     }
 
-    /// Writes the state file. All ids up to these events must be on the disk.
+    /// Atomically replaces the state file, then deletes obsolete runs. All ids up to `applied` must already
+    /// be flushed.
     pub(crate) fn write_state(
         &mut self,
         applied: AppliedEvents,
@@ -364,7 +374,7 @@ impl<S: IdStorage> IdIndex<S> {
         Ok(())
     }
 
-    /// Merges files, at most so many ids in one call. Returns whether there is more to merge.
+    /// Advances compaction by at most `ids` ids. Returns whether there is more to merge.
     pub(crate) fn merge(&mut self, ids: usize) -> Result<bool, IdIndexError> {
         self.drop_retired();
         if self.published.take_unreadable() {
@@ -414,8 +424,8 @@ impl<S: IdStorage> IdIndex<S> {
         }
     }
 
-    /// The runs to merge next, and the age of their ids afterwards: those of former days if some of their ids do not count
-    /// any more, else those of the smallest class that has enough of them, of orders before those of the ledger.
+    /// Picks the next runs to merge, and the age of the result. Runs that may hold expired ids come first.
+    /// Otherwise it picks the smallest size class with enough runs, trying order ids before ledger ids.
     fn runs_to_merge(&self) -> Option<(Runs<S::File>, Age)> {
         if self.runs.iter().any(|run| run.age == Age::Former) {
             let former = self.runs.iter().filter(|run| matches!(run.age, Age::Former | Age::Reduced));
@@ -461,7 +471,9 @@ impl<S: IdStorage> IdIndex<S> {
     }
 }
 
-/// Reads the state file, and opens the runs that it names. [`io::ErrorKind::Other`]: it would be wrong to begin anew.
+/// Reads the state file and opens the runs that it lists. An error of kind [`io::ErrorKind::Other`] means
+/// that the caller must not discard the index and rebuild it, for example because it belongs to another
+/// cluster.
 fn load<S: IdStorage>(storage: &S, cluster: u64) -> io::Result<(SavedState, AgedRuns<S::File>)> {
     let file = storage.open(STATE)?;
     let mut bytes = vec![0; usize::try_from(file.length()?).map_err(io::Error::other)?];
@@ -495,7 +507,7 @@ mod tests {
         let (mut index, _) = IdIndex::open(storage, 1, [1, 2], limits, PublishedIds::default()).unwrap();
         let owners = [IdOwner::Session(SessionId(1)), IdOwner::Participant(ParticipantId(1))];
         let mut most = 0;
-        // Their filters would take four times the limit.
+        // Without the cap, the filters for this many ids would take four times the limit.
         for number in 1..=120_000 {
             let id = ClOrdId::new(number.to_string().as_bytes()).unwrap();
             for owner in owners {
@@ -509,7 +521,7 @@ mod tests {
                 continue;
             }
             index.write_all().unwrap();
-            // Slowly, so that files are written during merges.
+            // Merge in small steps, so that new runs are written while a merge is in progress.
             index.merge(9_000).unwrap();
             for age in [Age::Present, Age::Lasting] {
                 let runs = index.runs.iter().filter(|run| run.age == age);

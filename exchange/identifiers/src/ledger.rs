@@ -1,5 +1,7 @@
-//! Which events use ids of requests to the ledger. `docs/internals/ledger.md` has the rules: a request uses its id up for good if it
-//! is executed, or refused by its own checks. The id belongs to the participant of the session.
+//! Determines which events consume a ledger id (idempotency key).
+//!
+//! A request consumes its id permanently if it is executed, or if it is rejected by the checks on the
+//! operation itself (`docs/internals/ledger.md`). Ids are scoped to the session's participant.
 
 use crate::answer::StoredAnswer;
 use hashbrown::HashMap;
@@ -8,7 +10,7 @@ use wire::batch::{Action, ActionKind, FirstAnswer, Rebook, Step};
 use wire::event::{MoneyTransferred, RejectReason, TransferRejected};
 use wire::{ClOrdId, Event, EventData, Money, ParticipantId, Seq, SessionId};
 
-/// The participants of the sessions that have one.
+/// Maps each assigned session to its participant.
 #[derive(Debug, Default)]
 pub(crate) struct Participants(HashMap<SessionId, ParticipantId, FxBuildHasher>);
 
@@ -36,11 +38,11 @@ impl FromIterator<(SessionId, ParticipantId)> for Participants {
     }
 }
 
-/// A request to the ledger that has used its id.
+/// A ledger request that consumed its id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct UsedRequest {
     pub(crate) id: ClOrdId,
-    /// Whose id it is; 0 for the session's participant.
+    /// The participant that owns the id, or 0 for the session's own participant.
     pub(crate) booked_for: ParticipantId,
     pub(crate) answer: StoredAnswer,
 }
@@ -50,15 +52,15 @@ fn executed(kind: ActionKind, amount: Money) -> FirstAnswer {
 }
 
 impl UsedRequest {
-    /// The one behind this event, if there is one.
+    /// Returns the ledger request that this event reports, if the request consumed its id.
     pub(crate) fn of(event: &Event<'_>, data: &EventData<'_>) -> Option<Self> {
         let attached = event.attachments();
-        // From rules 6 on.
+        // Events carry a `Step` only since rules version 6.
         let step = attached.value::<Step>();
         let (id, answer) = match data {
             EventData::AccountOpened(body) => (body.request, executed(ActionKind::Open, Money(0))),
             EventData::MoneyTransferred(body) => (body.id, executed(ActionKind::Transfer, body.amount)),
-            // The other legs have the same.
+            // All legs share the request's id, so index only the first.
             EventData::LegPosted(body) if body.nth == 1 => (body.id, executed(ActionKind::Legs, Money(0))),
             EventData::HoldResolved(body) => (body.id, executed(ActionKind::Resolve, body.posted)),
             EventData::MoneySent(body) => (body.id, executed(ActionKind::Remit, body.amount)),
@@ -78,11 +80,12 @@ impl UsedRequest {
         let answer =
             step.map(|step| StoredAnswer::new(FirstAnswer { fingerprint: step.fingerprint, ..answer }));
         let booked_for = attached.value::<Rebook>().unwrap_or_default().participant;
-        // No request has ended a hold that expired, and the end of money for another cluster has a report of its own.
+        // Some events carry no id. A hold expires without any request, and a request that resolves a
+        // cross-cluster transfer is reported in a separate event.
         (!id.is_empty()).then_some(Self { id, booked_for, answer: answer.unwrap_or_default() })
     }
 
-    /// A transfer of a compact event.
+    /// Builds the entry for one transfer of a compact event.
     #[inline]
     pub(crate) fn of_compact(body: &MoneyTransferred, step: Step) -> Self {
         let answer =
@@ -91,7 +94,8 @@ impl UsedRequest {
     }
 }
 
-/// Whether this refusal is the outcome of a request's own checks, and not the answer to a repetition.
+/// Whether a rejection consumed the request's id, for events without a `Step`. Rejections of duplicates do
+/// not, nor do the listed reasons, which are not about the operation itself.
 fn is_final(rejected: &TransferRejected) -> bool {
     let TransferRejected { first, reason, .. } = *rejected;
     first == Seq(0)

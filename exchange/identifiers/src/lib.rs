@@ -1,7 +1,8 @@
-//! An index on disk of the ids that clients have used, of the command behind each, and of the ledger's first answer to it.
+//! An on-disk index of used client order ids and ledger idempotency keys. It maps each id to the command that
+//! used it and, for a ledger request, to the original response.
 //!
-//! Engines remember the latest ids only. A gateway asks this index about the older ones, and sends the answer with
-//! each request.
+//! Engines keep only the most recent ids. To detect duplicates of older ones, a gateway looks up each
+//! request's id here and sends the result with the command. The index is a log-structured merge tree.
 //!
 //! ```text
 //!   events ──▶ OrderIds ──▶ IdIndex ──▶ recent ids in memory ──▶ sorted runs on disk ──▶ larger runs
@@ -12,33 +13,37 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `hash` | ids with their owners as hashes of 128 bits |
-//! | `answer` | the first answer to a request to the ledger |
-//! | `recent` | the latest ids: one thread adds, others read without locks |
-//! | `run`, `filter`, `merge` | sorted files that never change, the filter in front of each, and how several become one |
-//! | `days` | which ids count after the end of a trading day: all of the ledger, in files of their own |
-//! | `index`, `state` | all of these together, and the file that names them |
-//! | `reader` | the look-up |
-//! | `event`, `ledger`, `orders` | which events use and free client order ids; which use ids of requests to the ledger; the index that follows them |
-//! | `storage` | the directory; tests have one in memory |
-//! | `copy` | copies the index of a gateway that runs |
+//! | `hash` | hashes an id and its owner to a 128-bit key |
+//! | `answer` | the stored original response to a ledger request |
+//! | `recent` | the in-memory table of new ids: one writer, lock-free readers |
+//! | `run`, `filter`, `merge` | immutable sorted files, their Bloom filters, and compaction |
+//! | `days` | which ids expire when a trading day ends |
+//! | `index`, `state` | the writer that combines these parts, and the manifest of its files |
+//! | `reader` | lookups |
+//! | `event`, `ledger` | which events consume or free client order ids and ledger ids |
+//! | `orders` | applies the event stream to the index |
+//! | `storage` | file access, which tests replace with memory |
+//! | `copy` | copies the index of a running gateway |
 //!
 //! # Invariants
 //!
-//! - A look-up waits for no write, no merge and no disk. An id that is on the disk only is [`IdLookup::Loading`] until
-//!   the system has read its block.
-//! - The answers are complete up to [`IdReader::refresh`]'s command. Later ids may be known too.
-//! - Files are written once, synced, and then named in the state file, which is replaced at once. After a crash at any
-//!   moment the index continues from the events behind that state.
-//! - Every block has a checksum. An index with a damaged file is set up again from the events.
-//! - A disk that is full or fails stops no reader: ids stay in memory up to [`IndexLimits::waiting_tables`].
+//! - A lookup never blocks on a write, a merge or the disk. If it needs a block that is not in the page
+//!   cache, it returns [`IdLookup::Loading`] until the kernel has read the block.
+//! - Lookups are complete up to the command that [`IdReader::refresh`] returned. They may find later ids too.
+//! - A file is written once, synced, and only then listed in the state file, which is replaced atomically.
+//!   After a crash at any point, the index resumes with the first event after that state.
+//! - Every block has a checksum. If a file is corrupt, the index is rebuilt from the events.
+//! - A full or failing disk does not stop readers: unwritten ids stay in memory, up to
+//!   [`IndexLimits::waiting_tables`].
 //!
 //! # Size
 //!
-//! An id takes 24.1 bytes on disk, one of the ledger twice that, and up to three times as much for the time of a merge. In memory it takes 1.5 bytes
-//! for the filter, 2.25 in files of up to 4 million ids and 3 for the ledger ([`IndexLimits::filter_bytes`] bounds all filters of orders' ids,
-//! and those of the ledger's; fewer bits let more look-ups read a block), and 0.05 for the places of the blocks. The
-//! recent ids take 13 MB, twice that with the ledger, and each open order some 30 bytes.
+//! On disk, an order id takes 24.1 bytes and a ledger id twice that. A merge can temporarily triple this.
+//!
+//! In memory, each id takes 0.05 bytes of block index and 1.5 bytes of Bloom filter (2.25 in files of up to 4
+//! million ids, and 3 for ledger ids). [`IndexLimits::filter_bytes`] caps the filters of each kind of id;
+//! with fewer bits per id, more lookups read a block. The table of recent ids takes 13 MB, or twice that once
+//! it holds ledger ids. Each open order takes about 30 bytes.
 //!
 //! | ids | disk | memory |
 //! |---|---|---|
@@ -47,9 +52,12 @@
 //!
 //! # Decisions
 //!
-//! - The index of used ids is the gateway's, and its answer is part of the command: engines read no disk, and every replay decides
-//!   alike. An id of a former day counts if its order was open when the day ended, so the end of a day writes no id again. Ids of the
-//!   ledger count for good and have files of their own in the same index, so one thread reads the events once for both.
+//! - The gateway owns the index, and the lookup result is part of the command. Engines therefore never read
+//!   the disk, and every replay reaches the same decision.
+//! - An id from an earlier day is live only if its order was open when the day ended. Lookups check this, so
+//!   ending a day does not have to reinsert any ids.
+//! - Ledger ids never expire, so they have their own files. They share the index with order ids so that one
+//!   thread reads the events once for both.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! Several runs become one, a little at a time.
+//! An incremental k-way merge of sorted runs into one.
 
 use crate::days::OpenOrders;
 use crate::hash::UsedId;
@@ -11,19 +11,19 @@ use zerocopy::FromZeros;
 
 /// Why a merge ended early.
 pub(crate) enum MergeError {
-    /// A run cannot be read.
+    /// An input run cannot be read.
     Read(io::Error),
-    /// The new one cannot be written.
+    /// The output run cannot be written.
     Write(io::Error),
 }
 
-/// The next ids of a run.
+/// A buffered sequential reader of one input run.
 struct Cursor<F> {
     run: Arc<Run<F>>,
     blocks: Vec<Block>,
     /// The number of the first block that was not read.
     next_block: usize,
-    /// The ids of the blocks that were read last, and the place of the next one.
+    /// The ids decoded from the last read. `at` is the index of the next one.
     ids: Vec<UsedId>,
     at: usize,
 }
@@ -51,7 +51,7 @@ impl<F: IdFile> Cursor<F> {
         self.ids.get(self.at).copied()
     }
 
-    /// The first half of the next hash; behind the last id, more than any.
+    /// The high word of the next id's hash, or `u128::MAX` once the run is exhausted.
     #[inline]
     fn key(&self) -> u128 {
         self.ids.get(self.at).map_or(u128::MAX, |id| id.hash.high.into())
@@ -64,11 +64,11 @@ impl<F: IdFile> Cursor<F> {
     }
 }
 
-/// Who has the least hash. No run has a hash twice.
+/// Which input has the smallest next hash. Hashes are unique within a run.
 enum Least {
-    /// The input in this place.
+    /// Only the input with this index.
     Only(usize),
-    /// Several inputs have hashes that begin alike.
+    /// Several inputs tie on the hash's high word.
     Several,
 }
 
@@ -76,16 +76,16 @@ fn is_kept(kept: Option<&OpenOrders>, id: &UsedId) -> bool {
     kept.is_none_or(|orders| orders.contains(id.command))
 }
 
-/// A merge under way.
+/// A merge in progress.
 pub(crate) struct Merge<F> {
     inputs: Vec<Cursor<F>>,
-    /// Only the ids of these orders are kept; `None`: all.
+    /// If set, the merge drops all ids that do not belong to these orders.
     kept: Option<Arc<OpenOrders>>,
     writer: RunWriter<F>,
 }
 
 impl<F: IdFile> Merge<F> {
-    /// Begins to merge runs, none of which is empty.
+    /// Starts a merge. None of the runs may be empty.
     pub(crate) fn new(
         runs: Vec<Arc<Run<F>>>,
         kept: Option<Arc<OpenOrders>>,
@@ -94,12 +94,12 @@ impl<F: IdFile> Merge<F> {
         Ok(Self { inputs: runs.into_iter().map(Cursor::new).collect::<io::Result<_>>()?, kept, writer })
     }
 
-    /// What the new run takes in memory so far, in bytes.
+    /// The bytes of memory that the output run uses so far.
     pub(crate) fn memory(&self) -> u64 {
         self.writer.memory()
     }
 
-    /// Reads so many different ids. Returns whether there are more.
+    /// Processes up to `ids` distinct ids. Returns `false` once the inputs are exhausted.
     pub(crate) fn step(&mut self, ids: usize) -> Result<bool, MergeError> {
         for _ in 0..ids {
             let Some(next) = self.least() else { return Ok(false) };
@@ -118,7 +118,8 @@ impl<F: IdFile> Merge<F> {
         Ok(true)
     }
 
-    /// Which input has the least hash, by its first half. The order of hashes is random, so this has no branch that depends on it.
+    /// Finds the input whose next hash has the smallest high word. The loop is branch-free, because
+    /// comparisons of random hashes would mispredict.
     #[inline]
     fn least(&self) -> Option<Least> {
         let (mut least, mut input, mut is_tied) = (u128::MAX, 0, false);
@@ -130,8 +131,8 @@ impl<F: IdFile> Merge<F> {
         (least != u128::MAX).then_some(if is_tied { Least::Several } else { Least::Only(input) })
     }
 
-    /// Takes the least id from all inputs that have it. Several runs have the same id if it was used on several days, or if events were
-    /// applied again after a crash.
+    /// Consumes the smallest id from every input that has it, and returns at most one copy. Runs share an id
+    /// if it was reused on different days, or if events were replayed after a crash.
     #[cold]
     fn take_from_several(&mut self) -> io::Result<Option<UsedId>> {
         let Some(next) = self.inputs.iter().filter_map(Cursor::peek).min() else { return Ok(None) };
@@ -147,7 +148,7 @@ impl<F: IdFile> Merge<F> {
         Ok(found)
     }
 
-    /// The numbers of the merged runs, and the new one.
+    /// Completes the output file. Returns the numbers of the input runs, and the new run.
     pub(crate) fn finish(self) -> io::Result<(Vec<u32>, Run<F>)> {
         let numbers = self.inputs.iter().map(|input| input.run.number()).collect();
         Ok((numbers, self.writer.finish()?))

@@ -1,4 +1,8 @@
-//! The index as it follows from the events: it adds the ids that they use, and knows which orders are open when a day ends.
+//! Builds the index from the committed events. It inserts the ids that they consume, and tracks the open
+//! orders, whose ids survive the end of a trading day.
+//!
+//! Applying an event touches only memory. Flushing and merging happen in separate calls, so a failed write
+//! can be retried without losing ids.
 
 use crate::answer::StoredAnswer;
 use crate::event::{Effect, IdEvent};
@@ -12,30 +16,34 @@ use rustc_hash::FxBuildHasher;
 use std::io;
 use wire::{ClOrdId, Event, FrameError, OrderId, Seq};
 
-/// Events after which the state is written even if they used few ids, so that a restart applies no more than these.
+/// Write the state file after this many events even if they used few ids, to bound the replay after a
+/// restart.
 const EVENTS_PER_STATE: u64 = 4 << 20;
 
-/// Ids whose places in the table are loaded together. Each lies elsewhere in memory.
+/// How many ids are prefetched before they are inserted. Their slots are scattered, so batching overlaps the
+/// cache misses.
 const QUEUED_IDS: usize = 16;
 
-/// The index of the client order ids of a trading day and of the ids of all requests to the ledger, as it follows from
-/// the committed events.
+/// Maintains the index of the trading day's client order ids and of all ledger ids, from the committed
+/// events.
 pub struct OrderIds<S: IdStorage> {
     index: IdIndex<S>,
     applied: AppliedEvents,
     open_orders: HashSet<OrderId, FxBuildHasher>,
     participants: Participants,
-    /// Ids and events since the state was written last.
+    /// Ids added since the state file was last written. `new_events` counts the events applied since then.
     new_ids: usize,
     new_events: u64,
-    /// The state is to be written as soon as the disk takes it.
+    /// Whether a write of the state file is pending. It stays set until a write succeeds.
     is_state_due: bool,
-    /// Ids of an [`EventBatch`] that are not in the index yet, and the command up to which it is complete with them.
+    /// Ids from the current [`EventBatch`] that are not inserted yet. Once they are, the index is complete up
+    /// to the command `queued_to`.
     queued: Vec<UsedId>,
     queued_to: Option<Seq>,
 }
 
-/// Applies several events faster than [`OrderIds::handle_event`] does. Readers see all their ids once it is dropped.
+/// Applies several events faster than [`OrderIds::handle_event`] does. Readers are guaranteed to see the new
+/// ids only after the batch is dropped.
 pub struct EventBatch<'a, S: IdStorage>(&'a mut OrderIds<S>);
 
 impl<S: IdStorage> EventBatch<'_, S> {
@@ -47,7 +55,7 @@ impl<S: IdStorage> EventBatch<'_, S> {
         IdEvent::read(event, |read| self.apply(&read))
     }
 
-    /// The same for an event that was read before.
+    /// Applies the next event, already decoded by [`IdEvent::read`].
     pub fn apply(&mut self, event: &IdEvent) {
         self.0.queue_event(event);
     }
@@ -60,8 +68,8 @@ impl<S: IdStorage> Drop for EventBatch<'_, S> {
 }
 
 impl<S: IdStorage> OrderIds<S> {
-    /// Opens the index of a cluster. It is empty if there is none, or if a file is damaged: then all events must be
-    /// applied again. `seeds` must be random, so that clients cannot choose ids with the same hash.
+    /// Opens a cluster's index. If the index is missing or corrupt, it starts empty and the caller must
+    /// replay all events. `seeds` must be random, so that clients cannot choose ids with colliding hashes.
     ///
     /// # Errors
     /// The directory cannot be used, or holds the index of another cluster.
@@ -86,7 +94,7 @@ impl<S: IdStorage> OrderIds<S> {
         })
     }
 
-    /// The events that were applied. The next one must be the one behind them.
+    /// The position of the last applied event. The caller must continue with the event right after it.
     #[must_use]
     pub fn applied(&self) -> AppliedEvents {
         self.applied
@@ -98,19 +106,20 @@ impl<S: IdStorage> OrderIds<S> {
         self.index.complete_to()
     }
 
-    /// Its size.
+    /// The index's id counts, and its disk and memory usage.
     #[must_use]
     pub fn size(&self) -> IndexSize {
         self.index.size()
     }
 
-    /// Whether the disk has not taken ids for so long that no more events may be applied.
+    /// Whether the backlog of unwritten ids has reached its limit, so that the caller must stop applying
+    /// events.
     #[must_use]
     pub fn is_full(&self) -> bool {
         self.index.is_full()
     }
 
-    /// Forgets everything. The events must be applied again from the first one on.
+    /// Empties the index. The caller must then replay the events from the first one.
     pub fn clear(&mut self) {
         self.index.clear();
         self.open_orders.clear();
@@ -127,7 +136,7 @@ impl<S: IdStorage> OrderIds<S> {
         self.batch().handle_event(event)
     }
 
-    /// Begins to apply the next events.
+    /// Starts a batch for applying several events.
     pub fn batch(&mut self) -> EventBatch<'_, S> {
         EventBatch(self)
     }
@@ -135,7 +144,7 @@ impl<S: IdStorage> OrderIds<S> {
     fn queue_event(&mut self, &IdEvent { position, is_continued, session, effect }: &IdEvent) {
         let cause = position.cause.seq;
         if cause > self.applied.cause.seq {
-            // The events of the commands before it are complete.
+            // This is the first event of a new command, so all events of earlier commands have been seen.
             self.queued_to = Some(Seq(cause.0 - 1));
         }
         if !is_continued {
@@ -163,7 +172,7 @@ impl<S: IdStorage> OrderIds<S> {
             Effect::SessionAssigned(session, participant) => self.participants.assign(session, participant),
             Effect::Ledger(UsedRequest { id, booked_for, answer }) => {
                 let booked_for = Some(booked_for).filter(|participant| participant.0 != 0);
-                // The exchange executes no request of a session without a participant.
+                // A session without a participant cannot execute ledger requests, so it has no ids to record.
                 if let Some(participant) = booked_for.or_else(|| self.participants.get(session)) {
                     self.add(IdOwner::Participant(participant), id, cause, answer);
                 }
@@ -171,7 +180,7 @@ impl<S: IdStorage> OrderIds<S> {
         }
     }
 
-    /// The id stands for this command.
+    /// Queues an id that maps to `command` for insertion, and prefetches its slot.
     fn add(&mut self, owner: IdOwner, id: ClOrdId, command: Seq, answer: StoredAnswer) {
         if self.queued.len() == QUEUED_IDS {
             self.insert_queued();
@@ -182,7 +191,8 @@ impl<S: IdStorage> OrderIds<S> {
         self.new_ids += 1;
     }
 
-    /// Readers take the position before they look an id up, so it follows the ids.
+    /// Inserts the queued ids, and only then advances the `complete_to` watermark. Readers load the watermark
+    /// before a lookup, so they see every id that it covers.
     fn insert_queued(&mut self) {
         self.queued.drain(..).for_each(|id| self.index.insert(id));
         if let Some(command) = self.queued_to.take() {
@@ -194,15 +204,16 @@ impl<S: IdStorage> OrderIds<S> {
         self.open_orders.iter().map(|order| Seq(order.0)).collect()
     }
 
-    /// Writes what is due to the disk, and merges files, at most so many ids in one call. Returns whether there is more
-    /// to merge. Call it often.
+    /// Flushes whatever is due, and advances compaction by at most `merged_ids` ids. Returns whether there is
+    /// more to merge. Call this often.
     ///
     /// # Errors
-    /// The disk takes nothing, or a file is damaged.
+    /// A disk write failed, or a file is corrupt.
     pub fn write(&mut self, merged_ids: usize) -> Result<bool, IdIndexError> {
         self.index.write_waiting()?;
         let is_full = self.index.is_table_full();
-        // The state names all open orders. It is not written more often than as many ids were added.
+        // The state file lists every open order. To amortize that cost, a flush rewrites it only once there
+        // are at least as many new ids as open orders.
         let is_state_due =
             is_full && self.new_ids >= self.open_orders.len() || self.new_events >= EVENTS_PER_STATE;
         if self.is_state_due || is_state_due {
@@ -213,10 +224,10 @@ impl<S: IdStorage> OrderIds<S> {
         self.index.merge(merged_ids)
     }
 
-    /// Writes everything to the disk, so that the index continues from here after a restart.
+    /// Flushes all ids and writes the state file, so that a restart resumes from this point.
     ///
     /// # Errors
-    /// The disk takes nothing.
+    /// A disk write failed.
     pub fn write_state(&mut self) -> Result<(), IdIndexError> {
         self.is_state_due = true;
         self.index.write_all()?;

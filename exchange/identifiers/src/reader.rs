@@ -1,4 +1,8 @@
-//! Look-ups, in another thread than the one that writes the index.
+//! The read side of the index, used on the gateway's request path while another thread writes.
+//!
+//! A lookup searches the in-memory tables, then each run whose Bloom filter matches. It works on a published
+//! snapshot and reads only from the page cache, so that neither the writer nor the disk can stall the
+//! gateway.
 
 use crate::days::{Age, Aged, OpenOrders};
 use crate::hash::{IdHash, IdHasher, UsedId};
@@ -16,12 +20,12 @@ use wire::{ClOrdId, ParticipantId, Seq};
 pub enum IdLookup {
     /// The id is unused.
     Unused,
-    /// The id stands for this command: that of the order that it names, or that its request was for; or the first request to the
-    /// ledger with it.
+    /// The id is in use. For a client order id, the value is the command that created the order concerned.
+    /// For a ledger id, it is the first command that used the id.
     Used(Seq),
-    /// The answer is on the disk, and the system reads it. Ask again in a moment.
+    /// A needed block is not in the page cache, and the kernel is reading it. Retry shortly.
     Loading,
-    /// A file is damaged or cannot be read. The index is set up again.
+    /// A file is corrupt or unreadable. The index will be rebuilt.
     Unreadable,
 }
 
@@ -36,20 +40,21 @@ pub(crate) struct Snapshot<F> {
 }
 
 impl<F> Snapshot<F> {
-    /// The runs of this id's kind: of orders, or of the ledger.
+    /// The runs that can hold this hash. Order ids and ledger ids are in separate runs.
     fn runs_for(&self, hash: IdHash) -> impl Iterator<Item = &Aged<Run<F>>> + Clone {
         self.runs.iter().filter(move |run| (run.age == Age::Lasting) == hash.is_of_ledger())
     }
 }
 
 struct Published<F> {
-    /// One more with each snapshot.
+    /// Incremented on each publish, so that readers can detect a new snapshot without locking.
     version: AtomicU64,
     snapshot: Mutex<Option<Arc<Snapshot<F>>>>,
     is_unreadable: AtomicBool,
 }
 
-/// Where an index publishes its ids for readers. Clones are the same place. It can exist before the index.
+/// A shared handle through which an index publishes its snapshots to readers. It can be created and cloned
+/// before the index is opened.
 pub struct PublishedIds<F>(Arc<Published<F>>);
 
 impl<F> Clone for PublishedIds<F> {
@@ -69,8 +74,8 @@ impl<F> Default for PublishedIds<F> {
 }
 
 impl<F> PublishedIds<F> {
-    /// Replaces the snapshot and returns the last one. The caller drops it once it is the only owner, so that no reader
-    /// has to free large tables.
+    /// Replaces the snapshot and returns the previous one. The caller keeps that until it holds the only
+    /// reference, so that no reader has to free large tables.
     pub(crate) fn publish(&self, snapshot: Option<Arc<Snapshot<F>>>) -> Option<Arc<Snapshot<F>>> {
         let mut published = self.0.snapshot.lock().unwrap_or_else(PoisonError::into_inner);
         let before = std::mem::replace(&mut *published, snapshot);
@@ -78,7 +83,7 @@ impl<F> PublishedIds<F> {
         before
     }
 
-    /// Publishes that there is no index. The next one that opens publishes its ids again.
+    /// Tells readers that no index is available, until one is opened again.
     pub fn withdraw(&self) {
         self.publish(None);
     }
@@ -89,7 +94,7 @@ impl<F> PublishedIds<F> {
     }
 }
 
-/// Looks ids up. It never waits.
+/// Looks up ids without blocking.
 pub struct IdReader<F> {
     published: PublishedIds<F>,
     /// The version of the snapshot.
@@ -98,18 +103,18 @@ pub struct IdReader<F> {
 }
 
 impl<F: IdFile> IdReader<F> {
-    /// Reads what is published here.
+    /// Creates a reader of `published`. It sees no ids until the first [`IdReader::refresh`].
     #[must_use]
     pub fn new(published: PublishedIds<F>) -> Self {
         Self { published, version: 0, snapshot: None }
     }
 
-    /// Takes the latest ids. Returns the command up to which the next look-ups are complete; `None` while there is no
-    /// index.
+    /// Switches to the latest snapshot. Returns the command up to which subsequent lookups are complete, or
+    /// `None` while there is no index.
     pub fn refresh(&mut self) -> Option<Seq> {
         let Published { version, snapshot, .. } = &*self.published.0;
         let latest = version.load(Ordering::Acquire);
-        // If the index publishes at this moment, the last snapshot is good enough.
+        // Never wait for the lock. If the writer is publishing right now, keep using the previous snapshot.
         if latest != self.version
             && let Ok(published) = snapshot.try_lock()
         {
@@ -118,7 +123,7 @@ impl<F: IdFile> IdReader<F> {
         self.snapshot.as_ref().map(|snapshot| snapshot.recent.complete_to())
     }
 
-    /// Starts to load the memory that [`IdReader::find`] reads for this id, and does not wait for it.
+    /// Prefetches the memory that [`IdReader::find`] will read for this id.
     pub fn prefetch(&self, owner: IdOwner, id: ClOrdId) {
         let Some(snapshot) = &self.snapshot else { return };
         let hash = snapshot.hasher.hash(owner, id);
@@ -126,23 +131,25 @@ impl<F: IdFile> IdReader<F> {
         snapshot.runs_for(hash).for_each(|run| run.ids.prefetch(hash));
     }
 
-    /// The same for many ids, and only for the table of the latest ones, which no cache holds.
+    /// Prefetches the slots for a batch of ids in the table of recent ids, which is too large for the CPU
+    /// caches. Unlike [`IdReader::prefetch`], it skips the Bloom filters.
     pub fn prefetch_recent(&self, owner: IdOwner, ids: &[ClOrdId]) {
         let Some(snapshot) = &self.snapshot else { return };
-        // The processor finds several pages at a time only if the requests follow one another closely.
+        // Hash eight ids first, then prefetch them back to back. The CPU overlaps page-table walks only if
+        // the prefetches are close together.
         for ids in ids.as_chunks::<8>().0 {
             let hashes = ids.map(|id| snapshot.hasher.hash(owner, id));
             hashes.into_iter().for_each(|hash| snapshot.recent.prefetch(hash));
         }
     }
 
-    /// Looks an id up in what [`IdReader::refresh`] took.
+    /// Looks up an id in the snapshot from the last [`IdReader::refresh`].
     #[must_use]
     pub fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup {
         self.find_used(owner, id).map_or_else(|other| other, |used| IdLookup::Used(used.command))
     }
 
-    /// The same for a request to the ledger, with its first answer if the index has that.
+    /// Looks up a ledger id. Also returns the original response, if the index stores one.
     #[must_use]
     pub fn find_request(&self, participant: ParticipantId, id: ClOrdId) -> (IdLookup, Option<FirstAnswer>) {
         let found = self.find_used(IdOwner::Participant(participant), id);
@@ -154,7 +161,7 @@ impl<F: IdFile> IdReader<F> {
         let Some(snapshot) = &self.snapshot else { return Err(IdLookup::Unused) };
         let hash = snapshot.hasher.hash(owner, id);
         let runs = snapshot.runs_for(hash);
-        // Each filter lies elsewhere in memory. Together they are there sooner than one after the other.
+        // Prefetch the table slot and all filters up front, so that their cache misses overlap.
         snapshot.recent.prefetch(hash);
         runs.clone().for_each(|run| run.ids.prefetch(hash));
         let open_orders = &snapshot.open_orders;

@@ -1,4 +1,4 @@
-//! The latest ids in memory. One thread adds ids while others look them up.
+//! The in-memory table of the most recent ids. One thread inserts while others read without locks.
 
 use crate::answer::StoredAnswer;
 use crate::hash::{IdHash, UsedId};
@@ -7,7 +7,8 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use wire::Seq;
 
-/// One place of the table. `command` is written last; 0 marks a free place.
+/// One slot of the hash table. It is free while `command` is 0. The writer stores `command` last, which
+/// publishes the entry.
 #[derive(Default)]
 struct Slot {
     high: AtomicU64,
@@ -21,11 +22,12 @@ impl Slot {
     }
 }
 
-/// A hash table with open addressing, from which nothing is removed. Only its index adds to it.
+/// An insert-only hash table with linear probing. The index that owns it is the only writer.
 pub(crate) struct RecentIds {
-    /// A power of two. A hash has its place by its highest bits, so the ids lie nearly in their order.
+    /// The length is a power of two. A hash's top bits select its slot, so the ids are stored almost sorted.
     slots: Unforked<Slot>,
-    /// One for each slot, from the first id of the ledger on. Orders do not pay for them.
+    /// The stored response for each slot. It is allocated with the first ledger id, so order-only workloads
+    /// do not pay for it.
     answers: OnceLock<Unforked<[AtomicU64; 3]>>,
     complete_to: AtomicU64,
 }
@@ -37,40 +39,44 @@ fn table<T: Default>(len: usize) -> Unforked<T> {
 }
 
 impl RecentIds {
-    /// A table that is half full with this many ids. The index is complete up to `complete_to`.
+    /// Creates a table that holds `ids` ids at no more than half load, with `complete_to` as its initial
+    /// watermark.
     pub(crate) fn new(ids: usize, complete_to: Seq) -> Self {
         let len = (ids.max(1) * 2).next_power_of_two();
         Self { slots: table(len), answers: OnceLock::new(), complete_to: AtomicU64::new(complete_to.0) }
     }
 
-    /// Removes all ids. Answers count only beside an id, which overwrites them.
+    /// Removes all ids. `answers` needs no clearing, because an answer is read only for a ledger id, and
+    /// inserting that id overwrites it.
     pub(crate) fn clear(&mut self) {
         self.slots.fill_with(Slot::default);
     }
 
-    /// The most ids that it may hold. A free place ends every search, so it is never full.
+    /// The maximum number of ids. Some slots must stay free, because probing for a missing id stops only at a
+    /// free slot.
     pub(crate) fn capacity(&self) -> usize {
         self.slots.len() / 4 * 3
     }
 
-    /// The command up to which the index is complete, with the ids of this table. Read it before you look up an id.
+    /// The command up to which the index, including this table, is complete. Read this watermark before the
+    /// lookups that rely on it.
     #[inline]
     pub(crate) fn complete_to(&self) -> Seq {
         Seq(self.complete_to.load(Ordering::Acquire))
     }
 
-    /// All ids up to this command were added.
+    /// Publishes that all ids used up to `command` have been inserted.
     pub(crate) fn set_complete_to(&self, command: Seq) {
         self.complete_to.store(command.0, Ordering::Release);
     }
 
-    /// Starts to load the first place that a hash may have.
+    /// Prefetches the hash's home slot.
     #[inline]
     pub(crate) fn prefetch(&self, hash: IdHash) {
         memory::prefetch(&self.slots, self.place(hash));
     }
 
-    /// The same for all that [`RecentIds::insert`] writes.
+    /// Prefetches what [`RecentIds::insert`] will write: the home slot and, for a ledger id, its answer.
     #[inline]
     pub(crate) fn prefetch_insert(&self, hash: IdHash) {
         self.prefetch(hash);
@@ -84,7 +90,8 @@ impl RecentIds {
         (hash.high >> (u64::BITS - self.slots.len().ilog2())) as usize
     }
 
-    /// The place of a hash, or the free one where it belongs.
+    /// Returns the index and command of the slot that holds `hash`. If the hash is absent, returns the free
+    /// slot where it belongs, with command 0.
     fn slot(&self, hash: IdHash) -> (usize, Seq) {
         let mask = self.slots.len() - 1;
         let mut at = self.place(hash);
@@ -98,7 +105,7 @@ impl RecentIds {
         }
     }
 
-    /// The id in a slot; `None` if that is free.
+    /// Builds the entry for slot `at`, or returns `None` if the slot is free.
     #[inline]
     fn used(&self, at: usize, hash: IdHash, command: Seq) -> Option<UsedId> {
         let answers = self.answers.get().filter(|_| hash.is_of_ledger());
@@ -118,7 +125,7 @@ impl RecentIds {
         self.used(at, hash, command)
     }
 
-    /// Adds an id. Returns false if it was there.
+    /// Inserts or overwrites an id. Returns `false` if it was already present.
     #[inline]
     pub(crate) fn insert(&self, id: UsedId) -> bool {
         let (at, before) = self.slot(id.hash);
@@ -133,7 +140,7 @@ impl RecentIds {
         before == Seq(0)
     }
 
-    /// All ids. Each stands a few places from where it belongs by its hash.
+    /// Iterates over all ids in almost sorted order: probing displaces each by only a few positions.
     pub(crate) fn ids(&self) -> impl Iterator<Item = UsedId> {
         let id_at = |at: usize| {
             let slot = &self.slots[at];
@@ -141,7 +148,8 @@ impl RecentIds {
             let (high, low) = (slot.high.load(Ordering::Relaxed), slot.low.load(Ordering::Relaxed));
             Some((at, self.used(at, IdHash { high, low }, command)?))
         };
-        // Those that found no place at the end of the table lie before its first free one.
+        // Ids whose probe wrapped around the end of the table lie before its first free slot. They have the
+        // largest hashes, so yield them last.
         let is_wrapped = |(at, id): &(usize, UsedId)| self.place(id.hash) > *at;
         let wrapped = (0..self.slots.len()).map_while(id_at).filter(is_wrapped);
         (0..self.slots.len())
@@ -152,11 +160,12 @@ impl RecentIds {
     }
 }
 
-/// Ids that change no more, and are not on the disk yet.
+/// An immutable sorted table of ids that is waiting to be flushed.
 pub(crate) struct SortedIds(Vec<UsedId>);
 
 impl SortedIds {
-    /// Sorts ids that are in the order of [`RecentIds::ids`], by insertion. The library's sorts gain nothing from that order.
+    /// Sorts the almost sorted output of [`RecentIds::ids`]. Insertion sort exploits that order, whereas the
+    /// standard library's sorts do not.
     pub(crate) fn new(mut ids: Vec<UsedId>) -> Self {
         for next in 1..ids.len() {
             let (id, mut at) = (ids[next], next);
@@ -175,7 +184,8 @@ impl SortedIds {
 
     #[inline]
     pub(crate) fn find(&self, hash: IdHash) -> Option<UsedId> {
-        // Hashes are spread evenly, so the difference of two tells how far apart they are. A binary search would miss the cache ten times.
+        // Use interpolation search: hashes are uniform, so their difference predicts their distance. A binary
+        // search would miss the cache about ten times.
         let last = self.0.len().checked_sub(1)?;
         let expected = |hash: IdHash| ((u128::from(hash.high) * self.0.len() as u128) >> 64) as usize;
         let closer = |at: usize| (at + expected(hash)).saturating_sub(expected(self.0[at].hash)).min(last);

@@ -22,17 +22,17 @@ use wire::Seq;
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 const BLOCK_LEN: usize = 4_096;
-/// Words of eight bytes that a block has for ids.
+/// The number of 64-bit words in a block that are available for ids.
 const WORDS_PER_BLOCK: usize = 510;
 /// Blocks that are written at once.
 const BLOCKS_PER_WRITE: usize = 64;
 /// Blocks that a merge reads at once.
 pub(crate) const BLOCKS_PER_READ: usize = 16;
-/// Bytes after which the disk is waited for, so that the last sync of a large file does not take minutes.
+/// Sync after this many bytes, so that the final sync of a large file does not take minutes.
 const BYTES_PER_SYNC: usize = 16 << 20;
 const MAGIC: [u8; 8] = *b"LSIDRUN\n";
 
-/// The version of a file.
+/// The entry format of a run, stored as the file's version number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Layout {
     Plain = 1,
@@ -40,7 +40,7 @@ enum Layout {
 }
 
 impl Layout {
-    /// The words of an id.
+    /// The number of 64-bit words per entry.
     const fn words(self) -> usize {
         match self {
             Self::Plain => 3,
@@ -53,7 +53,7 @@ impl Layout {
     }
 }
 
-/// A block, as it lies on the disk.
+/// The on-disk layout of a block.
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 pub(crate) struct Block {
@@ -81,7 +81,7 @@ impl Block {
     }
 }
 
-/// The last bytes of a file.
+/// The trailer of a run file.
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable)]
 #[repr(C)]
 struct End {
@@ -91,9 +91,9 @@ struct End {
     ids: u64,
     blocks: u64,
     filter_blocks: u64,
-    /// XXH3-64 of places and filter.
+    /// XXH3-64 of the block index (`places`) and the Bloom filter.
     digest: u64,
-    /// Of the bytes before it.
+    /// CRC-32 of the preceding trailer fields.
     crc: u32,
     zero: u32,
 }
@@ -116,13 +116,13 @@ pub(crate) struct Run<F> {
     layout: Layout,
     ids: u64,
     file: F,
-    /// The first half of each block's first hash.
+    /// The block index: the high word of each block's first hash.
     places: ReservedVec<u64>,
     filter: Filter,
 }
 
 impl<F: IdFile> Run<F> {
-    /// Opens the run of this number. Blocks are checked when they are read.
+    /// Opens run `number`, and loads its block index and filter. Data blocks are verified only when read.
     pub(crate) fn open(number: u32, file: F) -> io::Result<Self> {
         let length = file.length()?;
         let end_at = length.checked_sub(END_LEN as u64).ok_or_else(|| damaged("the file is too short"))?;
@@ -163,7 +163,7 @@ impl<F: IdFile> Run<F> {
         self.places.len()
     }
 
-    /// Bytes on the disk and in memory.
+    /// The run's size in bytes, as (on disk, in memory).
     pub(crate) fn size(&self) -> (u64, u64) {
         let memory = (self.places.len() * size_of::<u64>() + self.filter.as_bytes().len()) as u64;
         (self.places.len() as u64 * BLOCK_LEN as u64 + memory + END_LEN as u64, memory)
@@ -173,7 +173,7 @@ impl<F: IdFile> Run<F> {
         self.filter.as_bytes().len()
     }
 
-    /// Starts to load what [`Run::find`] reads first.
+    /// Prefetches the filter block that [`Run::find`] reads first.
     #[inline]
     pub(crate) fn prefetch(&self, hash: IdHash) {
         self.filter.prefetch(hash);
@@ -194,7 +194,8 @@ impl<F: IdFile> Run<F> {
             self.file.read_cached(block.as_mut_bytes(), (at * BLOCK_LEN) as u64)?;
             self.verify(&block, at)?;
             let found = block.ids(self.layout).find(|id| id.hash == hash);
-            // A hash that begins like the first one of this block can stand in the block before.
+            // If the hash shares its high word with this block's first entry, it may be in the previous
+            // block.
             if found.is_some() || self.places[at] < hash.high {
                 return Ok(found);
             }
@@ -202,7 +203,7 @@ impl<F: IdFile> Run<F> {
         Ok(None)
     }
 
-    /// Appends the ids of the blocks from this one on, and waits for the disk.
+    /// Reads and verifies the blocks starting at `first`, and appends their ids to `ids`. Blocks on disk I/O.
     pub(crate) fn read_blocks(
         &self,
         first: usize,
@@ -249,7 +250,7 @@ pub(crate) struct RunWriter<F> {
 }
 
 impl<F: IdFile> RunWriter<F> {
-    /// A run of at most this many ids, with a filter of at most this many bytes.
+    /// Starts a run of at most `ids` ids, with a Bloom filter of at most `filter_bytes`.
     pub(crate) fn new(number: u32, file: F, (ids, age): (u64, Age), filter_bytes: usize) -> Self {
         let layout = if age == Age::Lasting { Layout::WithAnswers } else { Layout::Plain };
         Self {
@@ -269,12 +270,12 @@ impl<F: IdFile> RunWriter<F> {
         }
     }
 
-    /// Bytes in memory.
+    /// The bytes of memory used by the block index and the filter.
     pub(crate) fn memory(&self) -> u64 {
         (self.places.len() * size_of::<u64>() + self.filter.as_bytes().len()) as u64
     }
 
-    /// Adds an id. Its hash must be above the last one's.
+    /// Appends an id. Hashes must be pushed in strictly ascending order.
     #[inline]
     pub(crate) fn push(&mut self, id: UsedId) -> io::Result<()> {
         if self.block.count == 0 {
@@ -318,7 +319,7 @@ impl<F: IdFile> RunWriter<F> {
         Ok(())
     }
 
-    /// Ends the file. It is on the disk when this returns, and has no name there until the next
+    /// Completes and syncs the file. Its directory entry becomes durable only with the next
     /// [`IdStorage::rename`](crate::IdStorage::rename).
     pub(crate) fn finish(mut self) -> io::Result<Run<F>> {
         if self.block.count > 0 {
@@ -369,7 +370,8 @@ mod tests {
         let mut writer = |number: u32, age| {
             RunWriter::new(number, storage.create(&number.to_string()).unwrap(), (700, age), 1 << 12)
         };
-        // Release 0.2 wrote the ledger's ids as those of orders are written. Both files have some ids, as after a crash.
+        // Release 0.2 stored ledger ids without answers, in the layout of order ids. The two runs overlap, as
+        // they can after a crash.
         let runs = [(1, Age::Present, 0..400), (2, Age::Lasting, 300..700)].map(|(run, age, numbers)| {
             let mut writer = writer(run, age);
             numbers.for_each(|number| writer.push(id(number, 7)).unwrap());

@@ -1,9 +1,11 @@
-//! The state file: which runs belong to the index, which events are in them, which orders are open, and whose the sessions
-//! are.
+//! The state file, which is the index's manifest and restart point.
 //!
-//! Its header ([`Header`]) is followed by numbers of eight bytes: for each run its own and its age
-//! ([`RunEntry`]), the orders that were open when the last trading day ended, the open orders, and each session's
-//! participant, with the session in the high half.
+//! The [`Header`] records the last applied event. Four lists of 64-bit words follow:
+//!
+//! 1. Each run's number and age ([`RunEntry`]).
+//! 2. The orders that were open when the last trading day ended.
+//! 3. The orders that are open now.
+//! 4. Each session (high half) with its participant (low half).
 
 use crate::days::Age;
 use std::io;
@@ -13,13 +15,13 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 const MAGIC: [u8; 8] = *b"LSIDSTA\n";
 const VERSION: u32 = 2;
 
-/// How far the events were applied: the number of the last one, and the position of its command. Both are needed to
-/// notice another history.
+/// How far the index has applied the event stream. The event number alone could not reveal that the log's
+/// history has diverged, so the position of the originating command is kept too.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AppliedEvents {
     /// The last applied event; 0 before the first.
     pub last: Outbound,
-    /// The position of the command that caused it.
+    /// The position of the command that produced the last applied event.
     pub cause: Position,
 }
 
@@ -28,7 +30,7 @@ pub struct AppliedEvents {
 struct Header {
     magic: [u8; 8],
     version: u32,
-    /// CRC-32 of everything behind it.
+    /// CRC-32 of the rest of the file after this field.
     crc: u32,
     cluster: u64,
     seeds: [u64; 2],
@@ -44,7 +46,7 @@ struct Header {
     participants: u64,
 }
 
-/// Offset from which the checksum counts.
+/// The offset of the first byte that the checksum covers.
 const CHECKED_FROM: usize = 16;
 
 /// A run that belongs to the index.
@@ -55,7 +57,7 @@ pub(crate) struct RunEntry {
 }
 
 impl RunEntry {
-    /// The number, with the age above its 32 bits.
+    /// Packs the run number into the low 32 bits and the age into the high 32 bits.
     fn to_word(self) -> u64 {
         let age = match self.age {
             Age::Present => 0,
@@ -78,7 +80,7 @@ impl RunEntry {
     }
 }
 
-/// What the file says.
+/// The decoded contents of the state file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct SavedState {
     pub(crate) cluster: u64,
@@ -89,7 +91,7 @@ pub(crate) struct SavedState {
     /// The orders that were open when the last trading day ended.
     pub(crate) day_orders: Vec<Seq>,
     pub(crate) open_orders: Vec<Seq>,
-    /// Ids of requests to the ledger belong to these.
+    /// Each session's participant, which owns the ledger ids that the session uses.
     pub(crate) participants: Vec<(SessionId, ParticipantId)>,
 }
 

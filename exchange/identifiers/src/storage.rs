@@ -1,4 +1,4 @@
-//! The files of an index: those of a directory, or others for tests.
+//! File access for the index, behind traits so that tests can replace the real directory.
 
 use rustix::fs::{Advice, FlockOperation, fadvise, flock};
 use rustix::io::{Errno, ReadWriteFlags, preadv2};
@@ -8,77 +8,77 @@ use std::num::NonZeroU64;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// The file by which a process keeps others out of a directory.
+/// The lock file that gives one process exclusive use of the directory.
 const LOCK: &str = "LOCK";
 
 /// A directory for the files of one index.
 pub trait IdStorage {
-    /// Its files.
+    /// An open file in this storage.
     type File: IdFile;
 
-    /// The names of all files.
+    /// Lists the names of all files.
     ///
     /// # Errors
-    /// The system refuses it, as for the other calls.
+    /// The directory cannot be read.
     fn names(&self) -> io::Result<Vec<String>>;
 
-    /// Creates an empty file, in the place of one that has this name.
+    /// Creates an empty file, replacing any existing file with this name.
     ///
     /// # Errors
-    /// The disk is full, or the system refuses it.
+    /// The disk is full, or another I/O error occurs.
     fn create(&mut self, name: &str) -> io::Result<Self::File>;
 
-    /// Opens a file.
+    /// Opens an existing file.
     ///
     /// # Errors
-    /// There is none, or the system refuses it.
+    /// The file does not exist, or another I/O error occurs.
     fn open(&self, name: &str) -> io::Result<Self::File>;
 
-    /// Renames a file, in the place of one that has the new name. When this returns, all names are on the disk, and a
-    /// crash before leaves the old name or the new one.
+    /// Atomically renames a file, replacing any file named `to`. On return, all entries of the directory are
+    /// durable. An earlier crash leaves either the old name or the new one.
     ///
     /// # Errors
-    /// The system refuses it.
+    /// The rename or the directory sync fails.
     fn rename(&mut self, from: &str, to: &str) -> io::Result<()>;
 
     /// Removes a file. Readers that have it open can still read it.
     ///
     /// # Errors
-    /// The system refuses it.
+    /// The file cannot be removed.
     fn remove(&mut self, name: &str) -> io::Result<()>;
 }
 
 /// A file of an index.
 pub trait IdFile: Send + Sync {
-    /// Writes behind the end.
+    /// Appends `bytes` to the file.
     ///
     /// # Errors
-    /// The disk is full, or the system refuses it.
+    /// The disk is full, or another I/O error occurs.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
-    /// Returns when everything is on the disk.
+    /// Blocks until all appended data is durable.
     ///
     /// # Errors
-    /// The disk has refused something.
+    /// The data could not be written to the disk.
     fn sync(&mut self) -> io::Result<()>;
 
-    /// Its length in bytes.
+    /// The file's length in bytes.
     ///
     /// # Errors
-    /// The system refuses it.
+    /// The length cannot be determined.
     fn length(&self) -> io::Result<u64>;
 
-    /// Reads from an offset on, and waits for the disk.
+    /// Fills `to` from offset `from`, blocking on the disk if necessary.
     ///
     /// # Errors
     /// The file is too short, or the disk cannot be read.
     fn read(&self, to: &mut [u8], from: u64) -> io::Result<()>;
 
-    /// Reads what the system has in memory. For anything else it returns [`io::ErrorKind::WouldBlock`], and has the
-    /// system read it meanwhile.
+    /// Fills `to` from the page cache without blocking. On a cache miss, it starts a background read so that
+    /// a retry can succeed.
     ///
     /// # Errors
-    /// As above, and as for [`IdFile::read`].
+    /// [`io::ErrorKind::WouldBlock`] on a cache miss, or any error of [`IdFile::read`].
     fn read_cached(&self, to: &mut [u8], from: u64) -> io::Result<()>;
 }
 
@@ -86,15 +86,16 @@ pub trait IdFile: Send + Sync {
 #[derive(Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// Locked until the directory is dropped.
+    /// Holds the exclusive lock until this value is dropped.
     _lock: File,
 }
 
 impl Directory {
-    /// Opens the directory, and creates it if there is none.
+    /// Opens and locks the directory, creating it if necessary.
     ///
     /// # Errors
-    /// [`io::ErrorKind::WouldBlock`]: another process uses it. Any other: it cannot be written.
+    /// [`io::ErrorKind::WouldBlock`] if another process holds the lock. Any other error means that the
+    /// directory is not writable.
     pub fn open(path: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(path)?;
         let lock = OpenOptions::new().write(true).create(true).truncate(false).open(path.join(LOCK))?;
@@ -166,16 +167,18 @@ impl IdFile for DiskFile {
     fn read_cached(&self, to: &mut [u8], from: u64) -> io::Result<()> {
         match preadv2(&self.file, &mut [IoSliceMut::new(to)], from, ReadWriteFlags::NOWAIT) {
             Ok(read) if read == to.len() => Ok(()),
-            // A truncated file also reads short. Waiting for its pages would never end.
+            // A short read can also mean that the file was truncated. Treating that as a cache miss would
+            // make the caller retry forever.
             Ok(_) if self.file.metadata()?.len() < from + to.len() as u64 => {
                 Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the file has been truncated"))
             }
-            // A page of it is missing, or all of them are.
+            // Some or all pages are not cached. Ask the kernel to read them in the background.
             Ok(_) | Err(Errno::AGAIN) => {
                 fadvise(&self.file, from, NonZeroU64::new(to.len() as u64), Advice::WillNeed)?;
                 Err(io::ErrorKind::WouldBlock.into())
             }
-            // This file system (overlayfs, NFS) cannot tell.
+            // This file system (overlayfs, NFS) does not support non-blocking reads, so fall back to a
+            // blocking one.
             Err(Errno::OPNOTSUPP) => self.read(to, from),
             Err(error) => Err(error.into()),
         }

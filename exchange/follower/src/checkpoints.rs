@@ -1,8 +1,9 @@
-//! The checkpoints of a node that follows the events: its own state, so that a start does not read years of events.
+//! Checkpoints of a follower's own state, so that it need not replay years of events at startup.
 //!
-//! The node writes one now and then and when it stops, and sends it to the loggers, where a new node of its role finds it. A checkpoint
-//! is a cache: one that is damaged, of another history or of another release is passed over with a message, and without any the node
-//! reads all events.
+//! A node writes a checkpoint periodically and at shutdown. It uploads the periodic ones to the loggers, from
+//! which a new node with the same role can bootstrap. A checkpoint is only a cache: one that is corrupt, from
+//! a diverged history or in another state version is logged and skipped. Without a usable one, the node
+//! replays all events.
 
 use crate::Received;
 use crate::follower::{EventPosition, split_first};
@@ -22,19 +23,20 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use wire::{Nanos, Outbound};
 
-/// The checkpoints that stay: the one before the last is for the case that the last one is damaged.
+/// How many checkpoints are retained. The older one is a fallback in case the newest is corrupt.
 const KEPT: usize = 2;
 /// The `nice` value of the writing thread.
 const NICE: i32 = 15;
 const SUFFIX: &str = ".checkpoint";
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
-/// The pause after no logger could tell whether it has an event.
+/// The delay before retrying when no logger could be reached or could confirm a checkpoint.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// How often a node that stops looks whether its last checkpoint is on the disk.
+/// How often a stopping node checks whether a checkpoint in progress has reached the disk.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// The rounds after which loggers that have fewer events than a checkpoint count as another history. They may only be behind.
+/// Loggers whose events end before a checkpoint may just be lagging. Retry for this many rounds before
+/// treating the checkpoint as belonging to a diverged history.
 const ROUNDS_BEHIND: u32 = 50;
-/// If there is no quiet moment, a checkpoint is written after so many times the interval.
+/// If the event stream never goes idle, force a checkpoint after this multiple of the interval.
 const LATEST: u64 = 2;
 
 /// The checkpoints of one node.
@@ -48,7 +50,7 @@ pub struct Checkpoints {
     shutdown: Shutdown,
     every: Nanos,
     written_at: Nanos,
-    /// The event of the last one.
+    /// The last event included in the most recent checkpoint.
     written: Outbound,
     writing: Option<Writing>,
 }
@@ -57,12 +59,13 @@ pub struct Checkpoints {
 #[derive(Debug)]
 struct Writing {
     thread: JoinHandle<()>,
-    /// Whether it is on this node's disk, or could not be written.
+    /// Set once the local write has finished or failed. The upload may still be running.
     is_stored: Arc<AtomicBool>,
 }
 
 impl Checkpoints {
-    /// The checkpoints in the node's directory. The role raises `version` with every change of its state.
+    /// Manages the checkpoints in the node's data directory. Increment `version` whenever the format of the
+    /// role's state changes.
     #[must_use]
     pub fn of(started: &Started, version: u32) -> Self {
         let Started { description: configuration, node, clock, shutdown, .. } = started;
@@ -80,8 +83,10 @@ impl Checkpoints {
         }
     }
 
-    /// Begins with the newest checkpoint that can be used, and returns the last event that it includes; the position before the first
-    /// event if there is none. `restore` reads a state, and changes the node only if it succeeds.
+    /// Restores the newest usable local checkpoint, or else one from the loggers, and returns the position of
+    /// its last event. Without a usable checkpoint, returns the position before the first event.
+    ///
+    /// The `restore` callback decodes the state, and must leave the node unchanged if it fails.
     pub fn restore(
         &mut self,
         restore: &mut dyn FnMut(&mut Reader<'_>) -> anyhow::Result<()>,
@@ -138,7 +143,7 @@ impl Checkpoints {
         Ok(position)
     }
 
-    /// This node's own, the newest last.
+    /// Lists this node's local checkpoints in ascending event order.
     fn own(&self) -> Vec<(Outbound, PathBuf)> {
         let Ok(entries) = std::fs::read_dir(&self.directory) else { return Vec::new() };
         let event = |path: PathBuf| {
@@ -150,7 +155,8 @@ impl Checkpoints {
         all
     }
 
-    /// The checkpoints of this role that the loggers have, without repetitions.
+    /// Fetches the distinct checkpoints that the loggers hold for this role, retrying until a logger is
+    /// reachable.
     fn kept_by_loggers(&self) -> Vec<Vec<u8>> {
         let mut found: Vec<Vec<u8>> = Vec::new();
         let mut is_answered = false;
@@ -177,7 +183,8 @@ impl Checkpoints {
         found
     }
 
-    /// Checks that the exchange has had this event, from the same frame.
+    /// Verifies that a checkpoint belongs to the current history: a logger must have the event at `position`,
+    /// produced by the same frame.
     fn check_history(&self, position: EventPosition) -> anyhow::Result<()> {
         let mut rounds = 0_u32;
         while !self.shutdown.requested() {
@@ -214,7 +221,8 @@ impl Checkpoints {
         anyhow::bail!("stopped before a logger has confirmed it")
     }
 
-    /// Whether it is time for the next one: in the first quiet moment after the interval, or soon after that without any.
+    /// Whether to write a checkpoint now. One is due at the first idle moment after the interval, or after
+    /// twice the interval under continuous load.
     #[must_use]
     pub fn is_due(&self, now: Nanos, received: Received) -> bool {
         let since = now.since(self.written_at);
@@ -223,8 +231,8 @@ impl Checkpoints {
         is_time && self.writing.as_ref().is_none_or(|writing| writing.thread.is_finished())
     }
 
-    /// Writes a checkpoint in a thread of its own. A failure is logged: the next one may succeed. Before it, `files` are synced, whose
-    /// content the state relies on.
+    /// Writes and uploads a checkpoint in a background thread, first syncing the `files` that the state
+    /// depends on. A failure is only logged, because the next checkpoint may succeed.
     pub fn write(&mut self, now: Nanos, position: EventPosition, state: Vec<u8>, files: Vec<PathBuf>) {
         self.written_at = now;
         if position.outbound == self.written {
@@ -246,10 +254,11 @@ impl Checkpoints {
         }
     }
 
-    /// Writes the last checkpoint of a node that stops.
+    /// Writes a final local checkpoint at shutdown, blocking until it is done.
     pub fn write_last(mut self, position: EventPosition, state: impl FnOnce() -> (Vec<u8>, Vec<PathBuf>)) {
         if let Some(Writing { thread, is_stored }) = self.writing.take() {
-            // The loggers may take long to keep it, and the node does not wait for them.
+            // Wait only for the local write. The upload to the loggers can be slow, and must not delay
+            // shutdown.
             while !is_stored.load(Ordering::Acquire) && !thread.is_finished() {
                 std::thread::park_timeout(POLL_INTERVAL);
             }
@@ -277,7 +286,8 @@ struct Writer {
 }
 
 impl Writer {
-    /// Writes a checkpoint to the disk, and returns the file.
+    /// Writes a checkpoint to disk and returns its encoded bytes. On failure, logs a warning and returns
+    /// `None`.
     fn write(&self, info: &CheckpointInfo, state: &[u8], files: &[PathBuf]) -> Option<Vec<u8>> {
         match self.store(info, state, files) {
             Ok(file) => {
@@ -310,7 +320,8 @@ impl Writer {
             .filter_map(|entry| Some(entry.ok()?.path()))
             .filter(|path| path.to_string_lossy().ends_with(SUFFIX))
             .collect();
-        // After a recovery of the exchange, later events may be void: the last written ones count, not those with the highest numbers.
+        // Keep the most recently written checkpoints, not the highest-numbered ones. After
+        // `lockstep recover`, those may refer to events that were discarded.
         names.sort_by_key(|path| path.metadata().and_then(|metadata| metadata.modified()).ok());
         let old = names.len().saturating_sub(KEPT);
         names[..old].iter().try_for_each(std::fs::remove_file)?;
@@ -335,7 +346,7 @@ fn sync(path: &Path) -> io::Result<()> {
     }
 }
 
-/// The position of a logger's event with this number; `None` if it was sent with damage.
+/// Fetches event `number` from a logger and returns its position, or `None` if the event arrived corrupt.
 fn event_at(logger: Peer, number: Outbound) -> Result<Option<EventPosition>, ClientError> {
     let from = Outbound(number.0.max(1));
     let mut events = HistoryClient::connect(logger, CONNECT_TIMEOUT)?.follow_events(from)?;

@@ -1,4 +1,4 @@
-//! Reads what the log defines, without following it from its beginning.
+//! Reads the log's current definitions, such as instruments, without replaying it from the beginning.
 
 use anyhow::Context;
 use archive::{ClientError, HistoryClient};
@@ -10,11 +10,11 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Alignment of events in the journal.
 const EVENT_ALIGNMENT: usize = 8;
 
-/// Passes on the definitions of a logger's newest snapshot, if it has one, and all synced events after it. Returns the last event that
-/// they include.
+/// Calls `handle` for the definitions in the logger's newest snapshot, if any, and then for every synced
+/// event after it. Returns the number of the last event covered.
 ///
 /// # Errors
-/// The logger does not answer.
+/// The logger does not respond.
 pub fn read_definitions(
     logger: Peer,
     handle: &mut dyn FnMut(&EventData<'_>, Attachments<'_>),
@@ -42,7 +42,8 @@ pub fn read_definitions(
     Ok(last_read)
 }
 
-/// Passes on consecutive events, each at a multiple of `align`. Returns the number of the last one.
+/// Calls `handle` for each event in `bytes`, where events start at multiples of `align`. Returns the number
+/// of the last event.
 fn read_events(
     mut bytes: &[u8],
     align: usize,
@@ -52,7 +53,7 @@ fn read_events(
     while !bytes.is_empty() {
         let length = usize::from(prelude::peek(bytes).context("a logger sent an invalid event")?.length);
         let event = Event::read(bytes.get(..length).context("a logger sent a truncated event")?)?;
-        // An event of a later release may be unknown.
+        // Skip events that cannot be decoded, since a newer release may have written them.
         if let Ok(data) = event.data() {
             handle(&data, event.attachments());
         }

@@ -10,18 +10,19 @@ use std::time::Duration;
 use wire::event::compact::CompactTransfers;
 use wire::{Event, FrameError, MAX_MESSAGE_LEN, Outbound, Position, prelude};
 
-/// The time to connect to a logger.
+/// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 /// The pause after all loggers have failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// A warning is logged after the first failed round, and then after each so many.
+/// Warn the first time that all loggers fail, and then once per this many failed rounds.
 const ROUNDS_PER_WARNING: u32 = 100;
 /// Events are aligned to this number of bytes, as in the journal.
 const EVENT_ALIGNMENT: usize = 8;
-/// The longest pieces that a logger sends. The second applies after a piece that filled no more than half of the first.
+/// The size limits for a piece, the chunk in which a logger sends events. The logger uses the smaller limit
+/// after a piece that was at most half full.
 const MAX_PIECE_LENS: [usize; 2] = [1 << 20, 16 << 10];
 
-/// A state that is a function of the committed events.
+/// State that is derived from the committed events.
 pub trait View {
     /// Why an event cannot be applied.
     type Error: Error + Send + Sync + 'static;
@@ -29,11 +30,12 @@ pub trait View {
     /// Applies the next event.
     ///
     /// # Errors
-    /// The event contradicts the earlier ones. The follower ends; it does not request the event again.
+    /// The event contradicts earlier ones. This is fatal: the follower stops and does not retry the event.
     fn handle(&mut self, event: &Event<'_>) -> Result<(), Self::Error>;
 
-    /// Whether it takes [compact events](wire::event::compact) as they are. Otherwise it gets their
-    /// [parts](Event::try_for_each_part): a `MoneyTransferred` for each transfer, all with the same number.
+    /// Whether the view handles [compact events](wire::event::compact) itself. If not, the follower expands
+    /// them into [parts](Event::try_for_each_part): one `MoneyTransferred` per transfer, all with the same
+    /// event number.
     fn reads_compact_events(&self) -> bool {
         false
     }
@@ -42,18 +44,18 @@ pub trait View {
 /// The result of a poll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Received {
-    /// Events of this number were applied. There may be more.
+    /// This many events were applied. More may be waiting.
     Events(u64),
-    /// There was no event for some hundredths of a second: the view is complete.
+    /// No event arrived for some tens of milliseconds, so the view has caught up with the logger.
     Quiet,
     /// No logger is reachable at the moment. The next poll tries again.
     Nobody,
 }
 
-/// Why a follower must end.
+/// A fatal error that stops a follower.
 #[derive(Debug, thiserror::Error)]
 pub enum FollowError<E: Error + 'static> {
-    /// The exchange has another history than the followed one.
+    /// The exchange's history has diverged from the events that this follower applied.
     #[error(
         "the exchange does not know {known}, up to which this follower has applied all events: {logger} has another event of \
          that number (of frame {found}). Committed frames were given up after a power cut (`lockstep recover`), or the log is \
@@ -62,9 +64,9 @@ pub enum FollowError<E: Error + 'static> {
     Lost {
         /// The last applied event.
         known: EventPosition,
-        /// The cause of the exchange's event of that number.
+        /// The originating command of the logger's event with the same number.
         found: wire::Position,
-        /// The logger that sent it.
+        /// The logger that sent the conflicting event.
         logger: SocketAddr,
     },
     /// No logger has the next event any more.
@@ -75,7 +77,7 @@ pub enum FollowError<E: Error + 'static> {
     Gone {
         /// The next event.
         next: Outbound,
-        /// The first event of any logger.
+        /// The oldest event that any logger still has.
         first: Outbound,
     },
     /// The view returned an error.
@@ -88,28 +90,30 @@ pub enum FollowError<E: Error + 'static> {
     },
 }
 
-/// Follows the exchange, by any reachable logger.
+/// Streams committed events from one logger at a time, failing over to the next after an error.
 #[derive(Debug)]
 pub struct Follower {
     loggers: Vec<Peer>,
-    /// The index of the followed logger, or of the next one.
+    /// The index of the connected logger, or of the next one to try.
     next_logger: usize,
     position: EventPosition,
     events: Option<EventStream>,
-    /// Whether this connection's first event, which is the last applied one, has shown that the histories are equal.
+    /// Whether this connection's history is known to match ours. Each connection starts by re-reading the
+    /// last applied event and comparing its position.
     is_verified: bool,
-    /// The number of failed loggers in a row.
+    /// The number of consecutive failed connection attempts.
     failures: u32,
-    /// The number of loggers that do not have the next event any more, and the first event of any of them.
+    /// How many loggers in this round no longer have the needed event, and the oldest event that any of them
+    /// has.
     gone: (usize, Outbound),
     end: JournalEnd,
 }
 
 impl Follower {
-    /// A follower that has applied all events up to this one.
+    /// Creates a follower that resumes after `position`.
     ///
     /// # Panics
-    /// There is no logger.
+    /// If `loggers` is empty.
     #[must_use]
     pub fn new(loggers: Vec<Peer>, position: EventPosition) -> Self {
         assert!(!loggers.is_empty(), "a cluster has loggers");
@@ -125,13 +129,13 @@ impl Follower {
         }
     }
 
-    /// The follower of a node. Nodes begin with different loggers.
+    /// Creates the follower for a cluster node. The node id selects the first logger, which spreads the load.
     #[must_use]
     pub fn of_node(started: &node::Started, position: EventPosition) -> Self {
         Self::new(started.description.event_peers(), position).beginning_with(started.node.id.0.into())
     }
 
-    /// Begins with another logger, so that several followers do not all use one.
+    /// Selects the logger to try first, so that followers do not all use the same one.
     #[must_use]
     pub fn beginning_with(mut self, logger: usize) -> Self {
         self.next_logger = logger % self.loggers.len();
@@ -151,14 +155,14 @@ impl Follower {
         self.position
     }
 
-    /// Whether all events of the logger were applied. Under steady flow [`Received::Quiet`] is never returned, and this
-    /// shows that the follower has caught up.
+    /// Whether the follower has applied all of the connected logger's events. Use this to detect catching up
+    /// under steady load, when [`Received::Quiet`] is never returned.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.end.is_reached()
     }
 
-    /// Changes to the next logger, since this one is behind the others.
+    /// Switches to the next logger. Call this when the current one lags behind the others.
     pub fn change_logger(&mut self) {
         if let Some(events) = &self.events {
             tracing::info!(logger = %seal::names::display(events.peer()), at = %self.position.outbound, "this logger is behind the others: following another one");
@@ -166,11 +170,11 @@ impl Follower {
         }
     }
 
-    /// Waits for the next events and applies them. It returns after some tenths of a second at the latest, unless a logger
-    /// does not answer.
+    /// Waits for the next events and applies them to `view`. Returns within a few hundred milliseconds unless
+    /// a logger hangs.
     ///
     /// # Errors
-    /// The follower must end. Temporary errors are tried again.
+    /// Every error is fatal. Transient failures are not errors, and are retried by the next call.
     pub fn receive<V: View>(&mut self, view: &mut V) -> Result<Received, FollowError<V::Error>> {
         if self.events.is_none() {
             self.connect()?;
@@ -196,7 +200,8 @@ impl Follower {
             let (event, behind) = match split_first(rest) {
                 Ok(first) => first,
                 Err(fault) => {
-                    // Another logger has the event without damage, or this one sends it without damage the next time.
+                    // Reconnect and request the event again. Another logger may have an intact copy, or this
+                    // one may send it intact next time.
                     tracing::warn!(logger = %seal::names::display(logger), behind = %position.outbound, %fault, "a received event is damaged; requesting it again");
                     events.report_damage(position.outbound.next());
                     self.disconnect();
@@ -231,13 +236,13 @@ impl Follower {
     /// The former name of [`Follower::receive`].
     ///
     /// # Errors
-    /// As of [`Follower::receive`].
+    /// See [`Follower::receive`].
     #[deprecated(note = "renamed to `receive`")]
     pub fn hear<V: View>(&mut self, view: &mut V) -> Result<Received, FollowError<V::Error>> {
         self.receive(view)
     }
 
-    /// Connects to the next logger. After a failure of all loggers it pauses.
+    /// Tries to connect to the next logger, and backs off once all loggers have failed.
     fn connect<E: Error>(&mut self) -> Result<(), FollowError<E>> {
         let logger = self.loggers[self.next_logger];
         let from = Outbound(self.position.outbound.0.max(1));
@@ -290,19 +295,21 @@ fn apply<V: View>(
     Ok(())
 }
 
-/// Detects from the lengths of the pieces whether a logger has sent all events of its journal.
+/// Infers from the sizes of received pieces (chunks of events) whether the logger has reached the end of its
+/// journal.
 #[derive(Clone, Copy, Debug, Default)]
 struct JournalEnd {
-    /// Whether the last piece filled no more than half of the longest one, so the next one is short.
+    /// Whether the last piece was at most half full, so that the logger uses the smaller size limit next.
     is_short: bool,
-    /// The number of pieces with room for another event since the last full one. A single one can be the end of a file.
+    /// How many pieces had space for another event since the last full large piece. It takes two to infer the
+    /// end of the journal, because one may just be the end of a file.
     unfilled: u32,
 }
 
 impl JournalEnd {
     fn handle_piece(&mut self, length: usize) {
         if length == 0 {
-            // An empty piece means that there is no event.
+            // An empty piece says explicitly that the logger has no more events.
             self.unfilled = 2;
             return;
         }
@@ -320,7 +327,7 @@ impl JournalEnd {
     }
 }
 
-/// The first event, checked, and the remaining bytes.
+/// Validates the first event in `bytes`, and returns it with the remaining bytes.
 pub(crate) fn split_first(bytes: &[u8]) -> Result<(Event<'_>, &[u8]), FrameError> {
     let length = usize::from(prelude::peek(bytes)?.length);
     let cut = FrameError::Truncated { have: bytes.len(), need: length };
@@ -329,18 +336,22 @@ pub(crate) fn split_first(bytes: &[u8]) -> Result<(Event<'_>, &[u8]), FrameError
     Ok((Event::read(event)?, behind))
 }
 
-/// An event's number and its cause. The number alone would not distinguish two histories.
+/// A position in the event stream: an event's number and its originating command. The number alone could not
+/// distinguish two diverged histories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct EventPosition {
     /// The event's number; 0 before the first event.
     pub outbound: Outbound,
-    /// The position of the frame that caused it.
+    /// The log position of the command that produced the event.
     pub cause: Position,
 }
 
 impl EventPosition {
-    /// The position of an event. That of a part of a compact event has the number of the remaining parts in its chain, by XOR: a program
-    /// that stores a position with each event then continues with the next part, in the released layout.
+    /// Returns the position of an event.
+    ///
+    /// For a part of a compact event, the count of remaining parts is mixed into the hash chain by XOR. A
+    /// program that stores a position after each part can then resume at the next part, without any change to
+    /// this type's released layout.
     #[must_use]
     pub fn of(event: &Event<'_>) -> Self {
         let (header, mut cause) = (event.header(), event.cause());
@@ -348,7 +359,8 @@ impl EventPosition {
         Self { outbound: header.outbound, cause }
     }
 
-    /// How many parts of this event come after the position; `None` if it is not one of this event.
+    /// Returns how many parts of `event` come after this position, or `None` if the position does not belong
+    /// to that event.
     fn remaining_parts_of(mut self, event: &Event<'_>) -> Option<u8> {
         let whole = Self::of(event);
         let remaining = std::mem::replace(&mut self.cause.chain, whole.cause.chain).0 ^ whole.cause.chain.0;

@@ -1,12 +1,13 @@
-//! Follows the exchange: applies every committed event once and in order, from any earlier event on.
+//! Follows the exchange: applies every committed event exactly once and in order, starting at any position.
 //!
-//! A follower stores its [`EventPosition`] together with its own state, in one transaction, and continues there after a
-//! restart.
+//! A follower stores its [`EventPosition`] in the same transaction as its own state, and resumes there after
+//! a restart.
 //!
 //! Invariants:
-//! - It reads the loggers' journals of events over TCP, which hold only committed events.
-//! - The exchange does not know its followers, and never waits for one.
-//! - A position is an event's number and its cause, so that another history is detected.
+//!
+//! - A follower reads the loggers' event journals over TCP. They hold only committed events.
+//! - The exchange does not track its followers, and never waits for one.
+//! - A position identifies both an event and its originating command, so a diverged history is detected.
 //!
 //! ```no_run
 //! use follower::{EventPosition, Follower, Received, View};
@@ -34,21 +35,22 @@
 //! # Ok(()) }
 //! ```
 //!
-//! [`run`] runs a follower as a node of the cluster, with its position in `lockstep status`, metrics and signals.
-//! [`Progress`] tells how old its state can be.
+//! [`run`] runs a follower as a cluster node, with metrics, signal handling and its position in
+//! `lockstep status`. [`Progress`] bounds how stale its state is. [`Checkpoints`] save the state, so that a
+//! restart need not replay all events.
 //!
-//! [`Checkpoints`] keep a node's state, so that it need not read all events after a restart.
-//!
-//! Other nodes use `archive::CatchUp` to return to the multicast stream after a gap. A follower does not need it: it has no
-//! stream to leave and no snapshot to begin with. It changes to another logger after an error, and [`FollowError::Gone`]
-//! tells the operator what to do if no logger has the next event.
+//! Unlike other nodes, a follower does not need `archive::CatchUp`: it has no multicast stream to rejoin and
+//! loads no engine snapshot. After an error it switches to another logger. If no logger has the next event,
+//! [`FollowError::Gone`] tells the operator what to do.
 //!
 //! # Decisions
 //!
-//! - Followers read the journals of events over TCP, not the multicast. It holds committed events only, from the first one on, so a
-//!   slow follower needs nothing else. It costs some milliseconds.
-//! - Nodes that follow save their own state, and nothing of the exchange's: its snapshots lack what they have computed from the past,
-//!   such as a feed's numbers. A checkpoint must agree with the history and with the node's files, so losing one only costs time.
+//! - Followers read the event journals instead of the multicast stream. A journal holds only committed events
+//!   and goes back to the first one, so a slow follower needs no separate recovery path. The cost is a few
+//!   milliseconds of latency.
+//! - Followers checkpoint their own state instead of using the engines' snapshots, which lack data derived
+//!   from history, such as a feed's sequence numbers. A checkpoint is used only if it matches the log and the
+//!   node's files. Losing one costs only replay time.
 
 #![forbid(unsafe_code)]
 

@@ -10,40 +10,42 @@ use std::os::fd::RawFd;
 use std::thread::JoinHandle;
 use wire::Nanos;
 
-/// The follower changes the logger if another one has had more events for this time.
+/// The follower switches loggers once another logger has been ahead for this long.
 const CHANGE_LOGGER_AFTER: Nanos = Nanos::SECOND;
 
-/// A view that also works between the events.
+/// A view with hooks for doing other work between polls.
 pub trait FollowerNode: View {
-    /// Called after each poll, before its events count as applied: for a view that gathers them.
+    /// Applies any events that the view has buffered. Called after each poll, before those events are
+    /// reported as applied.
     ///
     /// # Errors
-    /// As of [`View::handle`].
+    /// See [`View::handle`].
     fn apply_gathered(&mut self) -> Result<(), Self::Error> {
         Ok(())
     }
 
-    /// Called after each poll, to write, to send, or to answer requests.
+    /// Called after each poll, so that the node can write files, send data or serve requests.
     ///
     /// # Errors
-    /// The process must end.
+    /// Any error stops the node.
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()>;
 }
 
-/// Follows the exchange until the shutdown, and publishes the node's status.
+/// Follows the exchange until shutdown, and publishes the node's status.
 ///
 /// # Errors
-/// The follower or the view must end.
+/// The follower or the view hit a fatal error.
 pub fn run<S: FollowerNode>(started: &Started, follower: &mut Follower, node: &mut S) -> anyhow::Result<()> {
     let progress = Progress::default();
     let status = StatusThread::start(started, &progress)?;
     follow(started, follower, node, &progress, status)
 }
 
-/// The same for a node that publishes its status already, or whose other threads read the progress.
+/// Like [`run`], for a node that has already started its status thread or shares `progress` with other
+/// threads.
 ///
 /// # Errors
-/// The follower, the view or the status thread must end.
+/// The follower, the view or the status thread hit a fatal error.
 pub fn follow<S: FollowerNode>(
     started: &Started,
     follower: &mut Follower,
@@ -95,8 +97,8 @@ fn log_change(current: bool, follower: &Follower, progress: &Progress) {
     }
 }
 
-/// Publishes the status of a follower at an interval until it is stopped. It has its own thread, so that the status is sent
-/// even while the following thread waits for a logger or a disk.
+/// Publishes the status of a follower at an interval until it is stopped. It has its own thread, so that the
+/// status is sent even while the following thread waits for a logger or a disk.
 #[derive(Debug)]
 pub struct StatusThread {
     until: Shutdown,
@@ -124,7 +126,8 @@ impl StatusThread {
         Ok(Self { until, thread })
     }
 
-    /// Whether the thread has failed. Then the node must end, and [`StatusThread::stop`] returns the reason.
+    /// Whether the thread has failed. If so, the node must exit, and [`StatusThread::stop`] returns the
+    /// reason.
     #[must_use]
     pub fn has_ended(&self) -> bool {
         self.thread.is_finished()
@@ -144,7 +147,7 @@ impl StatusThread {
 #[derive(Debug)]
 struct StatusTask {
     beacon: StatusPublisher,
-    /// The status of the loggers.
+    /// Receives the loggers' status reports, which show how far this follower lags.
     statuses: StatusSubscription,
     role: Role,
     progress: Progress,

@@ -1,7 +1,7 @@
-//! Tracks the progress of a follower, and how old its state can be.
+//! Tracks a follower's progress, and bounds how stale its state is.
 //!
-//! A state is current if the followed logger has recently had no more events, and no other logger is known to have had a
-//! missing event for too long. Both are measured with the clock of this process.
+//! The state is current if the follower recently reached the end of its logger's journal, and no logger has
+//! been reporting an unapplied event for too long. Both times are measured on this process's clock.
 
 use crate::EventPosition;
 use cluster::Status;
@@ -10,15 +10,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use wire::{Nanos, NodeId, Outbound};
 
-/// The maximum age of a current state. With an older one a follower does not answer for the exchange.
+/// The maximum staleness at which a follower's state counts as current. Beyond it, the follower must not
+/// answer queries on behalf of the exchange.
 pub const MAX_STALENESS: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// The status of a silent logger is valid for this time.
+/// A logger's last status report expires after this long.
 const STATUS_LIFETIME: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// Without any status for this time, for example behind a firewall, only the followed logger counts.
+/// If no logger status arrives this long after startup, for example because of a firewall, staleness is
+/// judged by the connected logger alone.
 const STATUS_TIMEOUT: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// The highest number of stored missing events.
+/// The maximum number of entries in `State::missing`.
 const MAX_MISSING: usize = 64;
-/// The interval in which the speed is measured.
+/// The interval over which the event rate is measured.
 const SPEED_INTERVAL: Nanos = Nanos::SECOND;
 
 /// The progress of a follower. Clones share it: the following thread writes it, and other threads read it.
@@ -34,12 +36,13 @@ struct State {
     began: Option<Nanos>,
     /// The last time when the followed logger had no more events.
     complete: Option<Nanos>,
-    /// Whether the state was complete once since the start, or since it was too old. Before, the age of missing events is
-    /// unknown.
+    /// Whether the follower has fully caught up since it started or last became too stale. Until it has, the
+    /// age of its missing events is unknown.
     caught_up: bool,
-    /// The last event of each logger, and the time of its status.
+    /// Each logger's last reported event, and when that report arrived.
     held: BTreeMap<NodeId, (Outbound, Nanos)>,
-    /// Missing events in order, with the time when each became known.
+    /// Events that loggers have reported but this follower has not applied, in order, each with the time of
+    /// its first report.
     missing: VecDeque<(Outbound, Nanos)>,
     speed: Speed,
 }
@@ -64,13 +67,14 @@ impl Speed {
 }
 
 impl State {
-    /// The last known event of any logger.
+    /// The highest event number in any unexpired logger status.
     fn last_held(&self, now: Nanos) -> Outbound {
         let valid = self.held.values().filter(|(_, told)| now.since(*told) <= STATUS_LIFETIME);
         valid.map(|(last, _)| *last).max().unwrap_or_default()
     }
 
-    /// Removes events that are not missing any more: they were applied, or no logger has them after a recovery.
+    /// Drops entries of `missing` that were applied or that no logger has any more, for example after a
+    /// recovery. Then updates `caught_up`.
     fn settle(&mut self, now: Nanos) {
         let (position, last) = (self.position.outbound, self.last_held(now));
         while self.missing.front().is_some_and(|(event, _)| *event <= position) {
@@ -99,7 +103,7 @@ impl Progress {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Handles the status of a node. Only that of loggers counts.
+    /// Records a logger's status report. Reports from other roles are ignored.
     pub fn handle_status(&self, now: Nanos, status: &Status) {
         let Detail::Logger { events, .. } = status.detail else { return };
         let mut state = self.lock();
@@ -110,7 +114,8 @@ impl Progress {
             return;
         }
         if state.missing.len() == MAX_MISSING {
-            // The newest entry then also stands for this event, which seems to be missing for longer than it is.
+            // The queue is full, so extend its newest entry to cover this event. That can only overestimate
+            // staleness.
             let newest = state.missing.back_mut().expect("it is full");
             newest.0 = events;
         } else {
@@ -118,7 +123,8 @@ impl Progress {
         }
     }
 
-    /// `events` more events were applied, up to `position`. `complete`: the logger had no more events.
+    /// Records that `events` more events were applied, up to `position`. `complete` means that the logger had
+    /// no more to send.
     pub(crate) fn handle_events(&self, now: Nanos, position: EventPosition, events: u64, complete: bool) {
         let mut state = self.lock();
         state.position = position;
@@ -150,7 +156,7 @@ impl Progress {
         self.lock().events
     }
 
-    /// How old the state can be; `None` if that is unknown, for example after a start.
+    /// An upper bound on the state's staleness, or `None` if it is unknown, for example just after startup.
     #[must_use]
     pub fn staleness(&self, now: Nanos) -> Option<Nanos> {
         self.lock().staleness(now)
@@ -162,12 +168,12 @@ impl Progress {
         self.staleness(now).is_some_and(|staleness| staleness <= MAX_STALENESS)
     }
 
-    /// The time for which another logger has been known to have missing events.
+    /// How long ago a logger first reported the oldest event that this follower still lacks.
     pub(crate) fn missing_for(&self, now: Nanos) -> Nanos {
         self.lock().missing.front().map_or(Nanos(0), |(_, since)| now.since(*since))
     }
 
-    /// The remaining time to catch up at the present speed, if it is known.
+    /// Estimates the time needed to catch up at the current event rate, if that rate is known.
     #[must_use]
     pub fn time_to_catch_up(&self, now: Nanos) -> Option<Nanos> {
         let state = self.lock();
@@ -289,7 +295,7 @@ mod tests {
         progress.handle_status(Nanos(4 * SECOND), &logger(2, 100));
         progress.handle_events(Nanos(4 * SECOND), at(100), 0, true);
         assert!(progress.is_current(Nanos(4 * SECOND)));
-        // Or the logger does not return.
+        // The events of a logger that goes silent stop counting once its status expires.
         progress.handle_status(Nanos(5 * SECOND), &logger(2, 130));
         progress.handle_events(Nanos(16 * SECOND), at(100), 0, true);
         assert!(progress.is_current(Nanos(16 * SECOND)));

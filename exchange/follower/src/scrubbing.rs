@@ -1,4 +1,5 @@
-//! Finds damage in the files that a follower derives from the events, while the events to repair it still exist.
+//! Finds damage in the files that a follower derives from the events, while the events to repair it still
+//! exist.
 
 use crate::{EventPosition, Follower, Received, View};
 use node::Started;
@@ -7,15 +8,19 @@ use std::time::Duration;
 
 /// The `nice` value of the thread.
 const NICE: i32 = 15;
-/// A shorter read counts as this many bytes, since its disk access takes as long.
+/// The rate limit charges at least this many bytes per read, because a shorter read takes the disk just as
+/// long.
 const MIN_COST: u64 = 16 << 10;
-/// How often in a row a logger may say that it has no further events, some times a second. It may be behind the others.
+/// A replay fails after this many consecutive polls without events, which occur several times a second. It
+/// waits that long because the logger may just be lagging.
 const MAX_QUIET: u32 = 100;
 /// The pause between two passes.
 const PAUSE: Duration = Duration::from_secs(60);
 
-/// Starts a thread that calls `pass` again and again until the shutdown. `pass` announces the length of each read to the function that it
-/// gets, which waits as `log.scrub_rate` demands. If that returns false, the pass is to read no more.
+/// Starts a thread that calls `pass` repeatedly until shutdown.
+///
+/// Before each read, `pass` must call the given throttle with the read's length. The throttle sleeps to
+/// enforce `log.scrub_rate`, and returns `false` if the pass should stop reading.
 ///
 /// # Errors
 /// The thread cannot be started.
@@ -41,10 +46,11 @@ pub fn start_scrubber(
     std::thread::Builder::new().name("scrubber".to_owned()).spawn(work).map(drop)
 }
 
-/// Applies the events from the first one on until `is_done`, which is asked after each piece of them.
+/// Replays events from the beginning into `view` until `is_done` returns true. It is checked after each chunk
+/// of events.
 ///
 /// # Errors
-/// No logger has or sends these events, the view fails, or the process is to stop.
+/// No logger can supply the events, the view fails, or the process is shutting down.
 pub fn replay<V: View<Error: Send + Sync>>(
     started: &Started,
     view: &mut V,

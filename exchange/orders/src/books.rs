@@ -1,4 +1,8 @@
-//! The books, rebuilt from the events on the same price ladders that the engine uses.
+//! Rebuilds the order books from the event stream.
+//!
+//! Events do not carry queue positions, so this module reapplies the priority rules on the same price ladders
+//! that the engine uses. Each event is validated before anything changes, and after a command's last event
+//! the books match the engine's.
 
 use crate::checks::{self, EventSequence};
 use crate::instruments::Instruments;
@@ -19,8 +23,9 @@ use wire::{
     SessionId,
 };
 
-/// The ladders of each instrument: bids, offers, buy stops, sell stops, orders that wait for the closing
-/// auction. Market orders in a call are on the last one too, at a key for each side.
+/// The sort direction of each instrument's five ladders: bids, offers, buy stops, sell stops, and orders
+/// waiting for the closing auction. During an auction call, the last ladder also holds market orders, under
+/// one key per side.
 pub(crate) const LADDERS: [Direction; 5] =
     [Direction::Falling, Direction::Rising, Direction::Rising, Direction::Falling, Direction::Rising];
 
@@ -29,7 +34,7 @@ pub(crate) const LADDERS: [Direction; 5] =
 pub(crate) struct BookOrder {
     pub(crate) view: OrderView,
     pub(crate) session: SessionId,
-    /// The worst price at which it may trade: its limit, or its protection price.
+    /// The worst price at which the order may trade: its limit, or a market order's protection price.
     pub(crate) limit: Price,
     pub(crate) queue: OrderQueue,
 }
@@ -41,7 +46,7 @@ pub struct RestingOrder {
     pub view: OrderView,
     /// The session that owns it.
     pub session: SessionId,
-    /// Its price in the book: its limit. For a market order 0, or before rules 6 its protection price.
+    /// The order's limit price. For a market order this is 0, or its protection price before rules version 6.
     pub price: Price,
     /// The displayed quantity.
     pub shown: Qty,
@@ -52,9 +57,9 @@ pub struct RestingOrder {
 pub struct LevelView {
     /// The price, in price units.
     pub price: Price,
-    /// The displayed quantity of all its orders.
+    /// The total displayed quantity at this price.
     pub qty: Qty,
-    /// The open quantity beyond that.
+    /// The total undisplayed quantity of the iceberg orders at this price.
     pub hidden: Qty,
     /// The number of orders.
     pub orders: u32,
@@ -69,11 +74,12 @@ pub struct Books {
     pub(crate) store: OrderStore<BookOrder>,
     pub(crate) slots: HashMap<OrderId, Slot, FxBuildHasher>,
     pub(crate) pending: PendingEvents,
-    /// The active rules; 0 for any before rules 6 if these books were restored.
+    /// The active rules version. Checkpoints may omit versions before 6, which then restore as 0.
     pub(crate) rules: Rules,
-    /// The room for open orders that the log has asked for last; 0 if it has not.
+    /// The open-order capacity required by the last `LimitRaised` event, or 0 if there was none.
     pub(crate) raised_to: u32,
-    /// The quantity of market buys that the auctions would leave out, where there is any.
+    /// Per instrument, the quantity of market buys that an auction would exclude for lack of funds. Zero
+    /// quantities have no entry.
     pub(crate) unfunded_buys: BTreeMap<InstrumentId, Qty>,
     /// Buffer for sorting; empty between events.
     sorted: Vec<(OrderId, Slot)>,
@@ -124,7 +130,7 @@ impl Books {
         self.instruments.iter()
     }
 
-    /// An open order and the queue that it is in.
+    /// Looks up an open order and the queue that it is in.
     #[must_use]
     pub fn order(&self, id: OrderId) -> Option<(OrderQueue, RestingOrder)> {
         self.slots.get(&id).map(|slot| (self.store.order(*slot).queue, self.resting(*slot)))
@@ -176,14 +182,15 @@ impl Books {
         self.auction_queue(id, 0)
     }
 
-    /// The market orders of a side that take part in the auction, by time. From rules 6 on they are on no level of the book, and their
-    /// price is 0.
+    /// One side's market orders in the current auction, in time priority. Since rules version 6 they are not
+    /// on any price level, and their price is 0.
     pub fn market_orders(&self, id: InstrumentId, side: Side) -> impl Iterator<Item = RestingOrder> {
         self.auction_queue(id, MarketOrders::key(side))
     }
 
-    /// The price and the quantities with which the auction would trade now; `None` outside a call, and if nothing can be executed. Any
-    /// event about an order of the instrument can change it, also one that touches no level.
+    /// The indicative price and quantities at which the auction would uncross now. Returns `None` outside an
+    /// auction call, or if nothing would trade. Any order event for the instrument can change the result,
+    /// even one that touches no price level.
     #[must_use]
     pub fn indicative(&self, id: InstrumentId) -> Option<Uncrossing> {
         let Instrument { terms, reference, .. } =
@@ -204,14 +211,15 @@ impl Books {
         self.store.uncrossing_without(&auction, self.unfunded_buys.get(&id).copied().unwrap_or_default())
     }
 
-    /// The active rules; 0 for any before rules 6 if these books were restored.
+    /// The active rules version. After a restore from a checkpoint, versions before 6 may be reported as 0.
     #[must_use]
     pub fn rules(&self) -> Rules {
         self.rules
     }
 
-    /// Whether rules 6 or later are active: market orders are on no level, and calls can end by themselves. The `RulesActivated`
-    /// that begins this can change the levels of every book, although it touches none.
+    /// Whether rules version 6 or later is active, under which market orders are not on price levels and
+    /// auction calls can end automatically. The `RulesActivated` event that enables this can change the
+    /// levels of every book, although it is reported as [`Touched::Nothing`].
     #[must_use]
     pub fn market_orders_name_no_price(&self) -> bool {
         self.rules.market_orders_name_no_price()
@@ -228,16 +236,16 @@ impl Books {
         level.into_iter().flat_map(|level| self.store.queue(level))
     }
 
-    /// Whether an order belongs into the queue of market orders while it rests.
+    /// Whether the order rests in the separate market-order queue rather than on a price level.
     fn names_no_price(&self, order: &BookOrder) -> bool {
         order.queue == OrderQueue::Book
             && rulebook::is_unpriced(&{ order.view.terms })
             && self.market_orders_name_no_price()
     }
 
-    /// False while more events of the present command must follow: the last event implies others, or bids and
-    /// offers cross in continuous trading. `true` is no proof that the command is over; only the cause of the
-    /// next event shows that.
+    /// Returns `false` if the current command must still produce more events, because the last event implies
+    /// others or the book is crossed in continuous trading. `true` does not prove that the command is
+    /// finished; only an event from the next command does.
     #[must_use]
     pub fn is_settled(&self, id: InstrumentId) -> bool {
         let continuous = self.instruments.get(id).is_some_and(|it| it.phase() == Phase::Continuous);
@@ -280,7 +288,7 @@ impl Books {
         }
     }
 
-    /// Checks everything before it changes anything.
+    /// Validates the event fully before changing any state, so that an error leaves the books untouched.
     fn apply_checked(&mut self, event: &Event<'_>) -> Result<Touched, Fault> {
         let header = event.header();
         if header.copied().is_some() || event.compact_transfers().is_some() {
@@ -313,7 +321,7 @@ impl Books {
             EventData::Restated(body) => self.restated(event, body),
             EventData::TradeBusted(TradeBusted { trade, .. })
             | EventData::TradeCorrected(TradeCorrected { trade, .. }) => {
-                // The open quantity of the order does not change.
+                // A bust or correction leaves the order's open quantity unchanged, so no level is affected.
                 if let Some(EventExtension::Execution(change)) = event.extension()
                     && let Some(slot) = self.slots.get(&{ trade.order })
                 {
@@ -338,7 +346,8 @@ impl Books {
                         self.activate(body.rules);
                         return Ok(Touched::Nothing);
                     }
-                    // A bust can change the reference price, and so the price of an auction.
+                    // `BandsChanged` can move the indicative auction price, for example when a bust changes
+                    // the reference price. Report the whole instrument as touched.
                     EventData::BandsChanged(body) if self.market_orders_name_no_price() => {
                         match event.extra() {
                             Some(ExtraEvent::UnfundedBuysChanged(_, Qty(0))) => {
@@ -370,7 +379,7 @@ impl Books {
         }
     }
 
-    /// The open order that the event is about, as it was before.
+    /// Returns the slot and previous state of the event's order, checking that the event's session owns it.
     fn order_before(&self, header: &EventHeader, reported: &OrderView) -> Result<(Slot, OrderView), Fault> {
         let slot = *self.slots.get(&{ reported.order }).ok_or(Fault::UnknownOrder(reported.order))?;
         let order = self.store.order(slot);
@@ -402,7 +411,8 @@ impl Books {
         slot
     }
 
-    /// Puts an order that is on no ladder at the back of its queue. An order that never rests stays on none.
+    /// Appends an unqueued order to the back of its queue. Orders that cannot rest, such as IOC, stay
+    /// unqueued.
     fn join(&mut self, slot: Slot) {
         let BookOrder { view, limit, queue, .. } = *self.store.order(slot);
         let terms = view.terms;
@@ -422,7 +432,6 @@ impl Books {
         }
     }
 
-    /// Removes an order.
     fn remove_order(&mut self, slot: Slot) -> BookOrder {
         if self.store.is_on_ladder(slot) {
             self.store.leave(slot);
@@ -497,12 +506,14 @@ impl Books {
             return Ok(self.touched(&after, was, None));
         }
         if keeps {
-            // The quantity fell, and the filled quantity did not change.
+            // Keeping priority implies a lower total quantity and the same filled quantity, so this cannot
+            // underflow.
             self.store.reduce(slot, Qty({ before.leaves }.0 - { after.leaves }.0));
             let order = self.store.order_mut(slot);
             (order.view, order.limit) = (after, limit);
             if queue == OrderQueue::Stop {
-                // The display quantity may have changed; a waiting stop order has not been displayed yet.
+                // A stop order can change its display quantity and keep its priority, so recompute what it
+                // will show.
                 self.store.show(slot, rulebook::displayed(&after));
             }
             return Ok(self.touched(&after, was, was));
@@ -540,8 +551,9 @@ impl Books {
         Ok(self.touched(&after, price, price))
     }
 
-    /// Orders for the close join the book when the closing auction is called, in the order in which they
-    /// wait. If trading is then halted, they leave it in the order of their ids.
+    /// Moves orders between queues on a phase change. At-the-close orders join the book in waiting order when
+    /// the closing auction starts. If that auction is halted, they return to the waiting queue sorted by
+    /// order id.
     fn change_phase(&mut self, body: &PhaseChanged) {
         let id = body.instrument;
         if body.phase == Phase::ClosingAuction {
@@ -551,7 +563,8 @@ impl Books {
                 self.move_to(slot, OrderQueue::Book);
             }
         } else if body.before == Phase::Continuous && body.phase == Phase::OpeningAuction {
-            // Trading is interrupted, and the rest of the incoming order stays for the auction.
+            // Continuous trading was interrupted mid-match, so the incoming order's remainder joins the
+            // auction.
             let incoming = self.pending.order.take().and_then(|order| self.slots.get(&order)).copied();
             if let Some(slot) = incoming.filter(|slot| !self.store.is_on_ladder(*slot)) {
                 self.join(slot);
@@ -575,7 +588,8 @@ impl Books {
         }
     }
 
-    /// With rules 6, market orders that stand in a book at their protection price get their own queue.
+    /// Activates a rules version. Version 6 moves market orders that rest at their protection price into the
+    /// separate market-order queue.
     fn activate(&mut self, rules: Rules) {
         self.rules = rules;
         let sides = self
@@ -590,7 +604,8 @@ impl Books {
         }
     }
 
-    /// The tick has changed, and with it the keys of an instrument's levels. Its orders keep their order.
+    /// Requeues an instrument's orders after its tick size changes, because level keys are measured in ticks.
+    /// Priority is preserved.
     fn rejoin(&mut self, id: InstrumentId) {
         let ladders = [OrderQueue::Book, OrderQueue::Stop]
             .into_iter()

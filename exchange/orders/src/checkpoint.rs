@@ -1,4 +1,5 @@
-//! Both views as bytes. Queues are written in their order, and the state that follows from them is built again.
+//! Saves and restores the order manager and the books. Queues are written in priority order, and derived
+//! state such as levels and indexes is rebuilt on restore.
 
 use crate::books::{BookOrder, LADDERS};
 use crate::checks::{EventSequence, ReportSequences};
@@ -11,7 +12,7 @@ use book::{LadderId, Slot};
 use persist::{Malformed, Persist, Reader, persist, persist_enum, write_all, write_map};
 use wire::{OrderId, Qty, ReportSeq, SessionId};
 
-/// More than an engine can have.
+/// A sanity limit on the capacity read from a checkpoint. It is more than any engine supports.
 const MOST_OPEN_ORDERS: u32 = 1 << 30;
 
 persist_enum!(OrderQueue { Book = 1, Stop = 2, Waiting = 3 });
@@ -66,7 +67,7 @@ impl Executions {
     fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         from.extend::<Execution>(&mut self.kept)?;
         (self.next, self.today, self.counterpart) = from.read()?;
-        // This node may keep fewer than the one that has written them.
+        // This node may have a lower limit than the checkpoint's writer, so drop the oldest executions.
         let excess = self.kept.len().saturating_sub(self.limit);
         self.kept.drain(..excess);
         Ok(())
@@ -77,7 +78,8 @@ impl OrderManager {
     /// Writes the state.
     pub fn save(&self, to: &mut Vec<u8>) {
         if self.orders.raised_to != 0 {
-            // Earlier states begin with the number of the next event, which is never 0.
+            // A leading 0 marks the extended format. The original format starts with the next event number,
+            // which is never 0.
             (0_u64, self.orders.raised_to).save(to);
         }
         self.sequence.save(to);
@@ -87,10 +89,10 @@ impl OrderManager {
         self.instruments.save(to);
     }
 
-    /// Reads the state into a manager that has applied no event.
+    /// Restores saved state into a manager that has not applied any events.
     ///
     /// # Errors
-    /// The bytes are no such state. Then this one must not be used.
+    /// The bytes are malformed. The manager may then be partly restored, and must be discarded.
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         self.sequence = from.read()?;
         if self.sequence.next.0 == 0 {
@@ -108,7 +110,8 @@ impl Books {
     /// Writes the state.
     pub fn save(&self, to: &mut Vec<u8>) {
         if self.market_orders_name_no_price() || self.raised_to != 0 {
-            // Earlier states begin with the number of the next event, which is never 0.
+            // A leading 0 marks the extended format. The original format starts with the next event number,
+            // which is never 0.
             (0_u64, self.rules.0, self.raised_to).save(to);
         }
         self.sequence.save(to);
@@ -128,7 +131,7 @@ impl Books {
             }
         }
         if on_ladders < self.store.len() {
-            // An order that is just being matched.
+            // In the middle of a command, the order being matched may not be on any ladder. Save it too.
             let passing = self.slots.values().filter(|slot| !self.store.is_on_ladder(**slot));
             passing.for_each(|slot| self.save_order(None, *slot, to));
         }
@@ -144,10 +147,11 @@ impl Books {
         (0..(self.instruments.iter().len() * LADDERS.len()) as u32).map(LadderId)
     }
 
-    /// Reads the state into books that have applied no event.
+    /// Restores saved state into books that have not applied any events.
     ///
     /// # Errors
-    /// The bytes are no such state, or have more orders than there is room for. Then these books must not be used.
+    /// The bytes are malformed, or hold more orders than the capacity allows. The books may then be partly
+    /// restored, and must be discarded.
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         self.sequence = from.read()?;
         if self.sequence.next.0 == 0 {

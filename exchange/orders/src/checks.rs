@@ -1,4 +1,5 @@
-//! The checks of each event against earlier ones: numbers without gaps, and the arithmetic of an order.
+//! Validates each event against earlier ones: sequence numbers must have no gaps, and an order's new state
+//! must follow from its previous state.
 
 use crate::{Fault, Inconsistent, Part};
 use hashbrown::HashMap;
@@ -11,7 +12,7 @@ use wire::extension::OrderState;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{Notional, OrderId, Outbound, Price, Qty, ReportSeq, SessionId};
 
-/// Returns the order of the event if it is the expected one.
+/// Returns `reported` if it equals `expected`, or else a fault that names the first differing field.
 fn check_equal(expected: &OrderView, reported: &OrderView) -> Result<OrderView, Fault> {
     let parts = [
         ({ expected.order } == { reported.order }, Part::Order),
@@ -29,7 +30,7 @@ fn check_equal(expected: &OrderView, reported: &OrderView) -> Result<OrderView, 
     }
 }
 
-/// Checks that an engine can have accepted these numbers.
+/// Checks that the order's prices and quantity are within the range that an engine accepts.
 fn check_range(reported: &OrderView) -> Result<(), Fault> {
     let (terms, prices) = (reported.terms, Price(0)..=MAX_PRICE);
     let priced = prices.contains(&{ terms.price }) && prices.contains(&{ terms.stop_price });
@@ -45,7 +46,8 @@ pub(crate) fn check_owner(header: &EventHeader, owner: SessionId, order: OrderId
     if { header.session } == owner { Ok(()) } else { Err(Fault::OtherSession { order, owner }) }
 }
 
-/// A new order: its id is the sequence number of its command, or for a quote follows from its event, and nothing is filled.
+/// Validates a new order. It must be unfilled, and its id must be its command's sequence number or, for a
+/// quote, derived from the event number.
 pub(crate) fn accepted(header: &EventHeader, body: &Accepted) -> Result<OrderView, Fault> {
     let reported = body.order;
     check_range(&reported)?;
@@ -63,7 +65,7 @@ pub(crate) fn accepted(header: &EventHeader, body: &Accepted) -> Result<OrderVie
     check_equal(&expected, &reported)
 }
 
-/// A fill moves quantity from open to filled.
+/// Validates a fill, which must move exactly the traded quantity from open to filled.
 pub(crate) fn filled(before: &OrderView, body: &Filled) -> Result<OrderView, Fault> {
     let differs = |part| Fault::Differs { order: before.order, part };
     let (qty, price) = ({ body.last_qty }.0, { body.last_price }.0);
@@ -81,7 +83,7 @@ pub(crate) fn filled(before: &OrderView, body: &Filled) -> Result<OrderView, Fau
     check_equal(&expected, &body.order)
 }
 
-/// The end of an order: nothing is open, and all else stays.
+/// Validates a cancel or expiry: the open quantity becomes zero, and otherwise only the status changes.
 pub(crate) fn cancelled(before: &OrderView, body: &Cancelled) -> Result<OrderView, Fault> {
     let mut expected = *before;
     expected.leaves = Qty(0);
@@ -92,7 +94,7 @@ pub(crate) fn cancelled(before: &OrderView, body: &Cancelled) -> Result<OrderVie
     check_equal(&expected, &body.order)
 }
 
-/// A replace: new terms and a new ClOrdID; the filled quantity stays.
+/// Validates a replace, which changes the terms and the ClOrdID but not the filled quantity.
 pub(crate) fn replaced(before: &OrderView, body: &Replaced) -> Result<OrderView, Fault> {
     let differs = |part| Fault::Differs { order: before.order, part };
     let (was, is) = (before.terms, body.order.terms);
@@ -110,13 +112,14 @@ pub(crate) fn replaced(before: &OrderView, body: &Replaced) -> Result<OrderView,
     let left = { is.qty }.0.checked_sub({ before.cum }.0).ok_or(differs(Part::Leaves))?;
     expected.leaves = Qty(left);
     if left == 0 {
-        // The new quantity is filled already.
+        // The replace reduced the total quantity to what is already filled, which completes the order.
         expected.status = OrderStatus::Filled;
     }
     check_equal(&expected, &body.order)
 }
 
-/// A bust or correction changes the filled quantity of an order; its open quantity stays.
+/// Validates a bust or correction and returns the updated order. The filled quantity may change, but the open
+/// quantity must not.
 pub(crate) fn amended(before: &OrderView, is_open: bool, reported: &OrderState) -> Result<OrderView, Fault> {
     let differs = |part| Fault::Differs { order: before.order, part };
     if { reported.leaves } != { before.leaves } {
@@ -143,7 +146,7 @@ pub(crate) fn amended(before: &OrderView, is_open: bool, reported: &OrderState) 
     Ok(after)
 }
 
-/// A restatement reduces total and open quantity alike.
+/// Validates a restatement, which must reduce the total and open quantities by the same amount.
 pub(crate) fn restated(before: &OrderView, body: &Restated) -> Result<OrderView, Fault> {
     let (was, is) = ({ before.leaves }.0, { body.order.leaves }.0);
     if is == 0 || is >= was {
@@ -151,17 +154,17 @@ pub(crate) fn restated(before: &OrderView, body: &Restated) -> Result<OrderView,
     }
     let mut expected = *before;
     expected.leaves = Qty(is);
-    // The total quantity is never below the open one.
+    // This cannot underflow, because the total quantity is never below the open quantity.
     expected.terms.qty.0 -= was - is;
     check_equal(&expected, &body.order)
 }
 
-/// A triggered stop order does not change otherwise.
+/// Validates a stop trigger, which must leave the order's fields unchanged.
 pub(crate) fn triggered(before: &OrderView, body: &Triggered) -> Result<OrderView, Fault> {
     check_equal(before, &body.order)
 }
 
-/// The number of the next event.
+/// Tracks the next expected event number, to detect gaps and duplicates.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EventSequence {
     pub(crate) next: Outbound,
@@ -182,7 +185,8 @@ impl EventSequence {
         if outbound == self.next { Ok(()) } else { Err(Inconsistent { outbound, fault }) }
     }
 
-    /// The parts of a compact event share its number.
+    /// Advances past an applied event. The parts of a compact event share one number, so only the last part
+    /// advances it.
     pub(crate) fn advance(&mut self, header: &EventHeader) {
         if header.remaining_parts() == 0 {
             self.next = self.next.next();
@@ -211,7 +215,7 @@ impl ReportSequences {
         let (session, found) = (header.recipient(), header.report);
         let last = self.last(session);
         if found == ReportSeq(1) && header.kind == wire::EventKind::SessionNumbers as u8 {
-            // A logon lets the numbers begin again.
+            // A logon can restart the session's report numbers at 1.
             return Ok(());
         }
         let next = if found == ReportSeq(0) { last } else { ReportSeq(last.0 + 1) };

@@ -30,7 +30,7 @@ pub enum ExecutionState {
     Done,
     /// Price or quantity were corrected.
     Corrected,
-    /// Cancelled. Price, quantity and fees are still the last valid ones.
+    /// The trade was cancelled. Price, quantity and fees keep their values from before the bust.
     Busted,
 }
 
@@ -39,7 +39,7 @@ pub enum ExecutionState {
 pub struct Execution {
     /// The trade id.
     pub trade: TradeId,
-    /// The time stamp of the command that caused it.
+    /// The timestamp of the command that caused the trade.
     pub at: Nanos,
     /// The traded instrument.
     pub instrument: InstrumentId,
@@ -56,7 +56,7 @@ pub struct Execution {
 }
 
 impl Execution {
-    /// One of its sides.
+    /// The buyer or seller, or `None` until that side's fill event arrives.
     #[must_use]
     pub fn party(&self, side: Side) -> Option<&Party> {
         match side {
@@ -73,7 +73,7 @@ impl Execution {
     }
 }
 
-/// The last executions of the day. Their trade ids have no gaps.
+/// A bounded window of the day's most recent executions, with consecutive trade ids.
 #[derive(Clone, Debug)]
 pub(crate) struct Executions {
     pub(crate) kept: VecDeque<Execution>,
@@ -117,7 +117,7 @@ impl Executions {
         (index < self.kept.len()).then_some(index)
     }
 
-    /// Checks that both sides of the last trade have come.
+    /// Checks that the fill events for both sides of the last trade have arrived.
     pub(crate) fn check_complete(&self) -> Result<(), Fault> {
         if self.counterpart.is_none() { Ok(()) } else { Err(Fault::HalfTrade(TradeId(self.next.0 - 1))) }
     }
@@ -177,8 +177,9 @@ impl Executions {
         self.counterpart = Some(body.contra);
     }
 
-    /// Checks a bust or correction against the trade, if that is still kept. `renamed`: the event carries the
-    /// present ClOrdID of the order.
+    /// Checks a bust or correction against the original trade, if that is still kept. `renamed` skips the
+    /// ClOrdID comparison, for events that carry the order's current ClOrdID rather than the one that it
+    /// traded under.
     pub(crate) fn check_change(
         &self,
         session: SessionId,
@@ -191,7 +192,8 @@ impl Executions {
             return Err(Fault::UnknownTrade(trade));
         }
         let Some(kept) = self.get(trade) else { return Ok(()) };
-        // Each side has its own event; at the second one the state has changed already.
+        // Each side gets its own event, the buyer's first. By the seller's event, the stored trade has
+        // already been updated.
         let second = reported.side == Side::Sell;
         if kept.standing == ExecutionState::Busted && !(second && new_state == ExecutionState::Busted) {
             return Err(Fault::UnknownTrade(trade));

@@ -9,7 +9,7 @@ use wire::market::MarketTerms;
 use wire::terms::{InstrumentTerms, Phase, Terms};
 use wire::{Event, EventData, InstrumentId, Price};
 
-/// An instrument with its present terms and prices.
+/// An instrument with its current terms and prices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Instrument {
     /// The terms in force, with the latest bands, lead and phase.
@@ -21,7 +21,7 @@ pub struct Instrument {
 }
 
 impl Instrument {
-    /// The present trading phase.
+    /// The current trading phase.
     #[must_use]
     pub fn phase(&self) -> Phase {
         self.terms.phase
@@ -56,7 +56,7 @@ impl Instruments {
         }
     }
 
-    /// All of them, in the order in which they were defined.
+    /// All instruments, in the order in which they were defined.
     pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = &Instrument> {
         self.all.iter()
     }
@@ -70,7 +70,7 @@ impl Instruments {
         self.all.get(self.index(id)? as usize)
     }
 
-    /// The instrument that an event is about.
+    /// Looks up an instrument that an event refers to. An undefined instrument is a fault.
     pub(crate) fn known(&self, id: InstrumentId) -> Result<&Instrument, Fault> {
         self.get(id).ok_or(Fault::UnknownInstrument(id))
     }
@@ -123,7 +123,8 @@ impl Instruments {
         }
     }
 
-    /// Records the last price that a bust or correction has restored, and terms that an operator has changed.
+    /// Applies the event's attachments: a last price restored by a bust or correction, and instrument terms
+    /// changed by an operator.
     pub(crate) fn record_attached(&mut self, event: &Event<'_>, data: &EventData<'_>) {
         if let (EventData::BandsChanged(body), Some(LastPrice(price))) = (data, event.attachments().value()) {
             self.change(body.instrument, |it| it.last = price);
@@ -133,7 +134,7 @@ impl Instruments {
         }
     }
 
-    /// Adds an instrument behind all others.
+    /// Appends an instrument, giving it the next index.
     pub(crate) fn insert(&mut self, instrument: Instrument) {
         let index = u32::try_from(self.all.len()).expect("fewer than there are numbers");
         self.indexes.insert(instrument.terms.instrument, index);

@@ -1,38 +1,42 @@
-//! Orders and books as the events report them, for every consumer of the event stream: drop copies, market
-//! data, reports, risk monitors, screens.
+//! Reconstructs orders and books from the event stream, for consumers such as drop copies, market data,
+//! reports, risk monitors and trading screens.
 //!
 //! There are two views, each driven by the events alone:
 //!
-//! - [`OrderManager`]: every open order with its fills, ClOrdIDs and state, the finished orders of the day,
-//!   executions with their busts and corrections, instruments, and the last report number of every session.
-//! - [`Books`]: the books, the stop orders and the orders that wait for the closing auction, order by order,
-//!   in the queues in which the engine has them.
+//! - [`OrderManager`]: every open order with its fills, ClOrdIDs and state, the day's finished orders,
+//!   executions with their busts and corrections, instruments, and each session's last report number.
+//! - [`Books`]: the books, the stop orders and the orders waiting for the closing auction, order by order,
+//!   with the same priority as in the engine.
 //!
-//! [`TransferTracker`] does a smaller job for the ledger: it finds the code, reference and metadata of the money that an event moves.
+//! [`TransferTracker`] does a smaller job for the ledger: it finds the code, reference and metadata of the
+//! transfer that an event reports.
 //!
 //! # Invariants
 //!
 //! - The crate does no I/O and reads no clock.
-//! - Both views take the events of the present history, in order, each once, from event 1 on or from where they were saved.
-//! - An event that contradicts earlier ones is refused with its reason ([`Inconsistent`]) and changes nothing. Then
-//!   either an event is missing, or the engine is at fault.
-//! - After every command, orders, levels and queues are those of the engine.
-//!
-//! - Either view can be saved between two events and restored, and goes on as if it had applied all events.
+//! - Both views must receive the events of the current history in order and exactly once, starting at event 1
+//!   or where they were saved.
+//! - An event that contradicts earlier ones is rejected as [`Inconsistent`] and changes nothing. This means
+//!   that an event is missing or the engine is faulty.
+//! - After each command's last event, orders, levels and queues match the engine's.
+//! - Either view can be saved between any two events. A restored view behaves as if it had applied all
+//!   events.
 //!
 //! # What the books derive
 //!
-//! No event says that an order comes to rest. `Books` applies the rulebook (docs/internals/matching.md) to the events:
+//! No event reports that an order has come to rest. `Books` infers this and the following from the matching
+//! rules (docs/internals/matching.md):
 //!
-//! - An order that could rest joins its level when it is accepted, and its fills are taken off it there.
-//!   Between the events of one command a book can therefore be crossed in continuous trading.
-//!   [`Books::is_settled`] reports that, and whether more events must follow.
-//! - Market orders in a call have a queue of their own ([`Books::market_orders`]). Before rules 6 they stand in the book at their
-//!   protection price, which [`wire::terms::Bands::protection`] computes from the bands and the reference price at entry.
-//! - The price at which an auction would trade now is [`Books::indicative`].
-//! - An iceberg whose displayed quantity was matched completely goes to the back of its level; in an auction
-//!   it keeps its priority.
-//! - A replaced order keeps its priority by the rulebook's rule.
+//! - An order that could rest joins its level when it is accepted, and its fills are deducted there. A book
+//!   can therefore be crossed between the events of one command, even in continuous trading.
+//!   [`Books::is_settled`] tells whether more events must follow.
+//! - During an auction call, market orders have their own queue ([`Books::market_orders`]). Before rules
+//!   version 6, they rest in the book at their protection price, which [`wire::terms::Bands::protection`]
+//!   computes from the bands and the reference price at entry.
+//! - [`Books::indicative`] is the price at which an auction would uncross now.
+//! - An iceberg whose displayed quantity is exhausted goes to the back of its level, except in an auction,
+//!   where it keeps its priority.
+//! - [`keeps_priority`] decides whether a replaced order keeps its time priority.
 
 #![forbid(unsafe_code)]
 
@@ -76,25 +80,26 @@ pub fn keeps_place(place: OrderQueue, was: &wire::terms::Terms, is: &wire::terms
     keeps_priority(place, was, is)
 }
 
-/// The capacity of a consumer. All of it is allocated in advance.
+/// The capacities of a view, which are all allocated up front.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Open orders at one time: at least the engine's limit, and one more for an order that is just being
-    /// matched. It follows when operators raise that limit.
+    /// The maximum number of open orders. It must be at least the engine's limit, plus one for the order
+    /// being matched. It grows automatically when operators raise the engine's limit.
     pub open_orders: u32,
-    /// Finished orders that are kept, the last ones of the day.
+    /// How many of the day's most recently finished orders are kept.
     pub done_orders: u32,
-    /// Executions that are kept, the last ones of the day; at least one.
+    /// How many of the day's most recent executions are kept. Must be at least 1.
     pub executions: u32,
-    /// Price levels of all books; grows if exceeded.
+    /// The initial capacity for price levels across all books. It grows as needed.
     pub levels: u32,
-    /// Instruments; grows if exceeded.
+    /// The initial capacity for instruments. It grows as needed.
     pub instruments: u32,
-    /// Sessions; grows if exceeded.
+    /// The initial capacity for sessions. It grows as needed.
     pub sessions: u32,
 }
 
-/// How many open orders a consumer needs room for, with this limit of the exchange: one more is just being matched.
+/// The open-order capacity that a view needs: the engine's limit on resting orders, plus one for the order
+/// being matched.
 fn room_for(resting_orders: u32) -> u32 {
     resting_orders.saturating_add(1)
 }

@@ -1,4 +1,8 @@
-//! The order manager: every order, execution and instrument of the event stream.
+//! Tracks orders, executions and instruments from the event stream.
+//!
+//! Every order event carries the order's full state. The manager also computes that state from the previous
+//! one and compares the two, so a missing event or an engine fault is reported instead of corrupting the
+//! view.
 
 use crate::checks::{self, EventSequence, ReportSequences};
 use crate::executions::{ExecutionState, Executions};
@@ -55,7 +59,7 @@ impl OrderManager {
         self.sequence.last()
     }
 
-    /// An order, open or finished, that is still kept.
+    /// Looks up an open order, or a finished one that has not been evicted.
     #[must_use]
     pub fn order(&self, id: OrderId) -> Option<&TrackedOrder> {
         self.orders.get(id)
@@ -83,8 +87,9 @@ impl OrderManager {
         self.orders.open_count()
     }
 
-    /// The state of an order of this manager. While the events of a close arrive, orders for the close count
-    /// as waiting wherever they are; the same command ends them all.
+    /// Derives an order's state from its terms and its instrument's phase. While the events of the close are
+    /// being applied, at-the-close orders are reported as waiting even if they are in the book. The same
+    /// command finishes all of them.
     #[must_use]
     pub fn state(&self, order: &TrackedOrder) -> State {
         let terms = order.view.terms;
@@ -99,7 +104,7 @@ impl OrderManager {
         }
     }
 
-    /// An execution of the day that is still kept.
+    /// Looks up one of today's executions, unless it has been evicted.
     #[must_use]
     pub fn execution(&self, trade: TradeId) -> Option<&Execution> {
         self.executions.get(trade)
@@ -127,7 +132,8 @@ impl OrderManager {
         self.reports.last(session)
     }
 
-    /// Keeps at least so many executions from now on. A consumer that applies busts and corrections needs as many as the exchange.
+    /// Raises the number of retained executions to at least `executions`. A consumer that applies busts and
+    /// corrections must retain as many as the exchange does.
     pub fn raise_executions(&mut self, executions: u32) {
         self.executions.raise_limit(executions);
     }
@@ -137,7 +143,7 @@ impl OrderManager {
         self.orders.forget_done();
     }
 
-    /// Checks everything before it changes anything.
+    /// Validates the event fully before changing any state, so that an error leaves the manager untouched.
     fn apply_checked(&mut self, event: &Event<'_>) -> Result<Outcome, Fault> {
         let header = event.header();
         let session = header.session;
@@ -206,7 +212,7 @@ impl OrderManager {
         }
     }
 
-    /// The open order that the event is about, as it was before.
+    /// Returns the previous state of the event's order, checking that the event's session owns it.
     fn order_before(&self, header: &EventHeader, reported: &OrderView) -> Result<&TrackedOrder, Fault> {
         let order = self.orders.open(reported.order)?;
         checks::check_owner(header, order.session, reported.order)?;
@@ -255,7 +261,7 @@ impl OrderManager {
         reported: &TradeSide,
         to: ExecutionState,
     ) -> Result<Outcome, Fault> {
-        // From rules version 2 on, the event also carries the order with its present ClOrdID.
+        // Since rules version 2, the event also carries the order's state and current ClOrdID.
         let state = match event.extension() {
             Some(EventExtension::Execution(change)) => Some(&change.order),
             _ => None,

@@ -1,4 +1,4 @@
-//! The open orders, and the last finished ones of the day.
+//! Stores all open orders and the day's most recently finished ones.
 
 use crate::{Fault, Limits};
 use hashbrown::HashMap;
@@ -15,7 +15,7 @@ pub enum State {
     InBook,
     /// A stop order that waits for its trigger price.
     WaitingStop,
-    /// It waits for the closing auction.
+    /// An at-the-close order that is waiting for the closing auction.
     WaitingClose,
     /// Filled, cancelled or expired.
     Done(OrderStatus),
@@ -26,7 +26,7 @@ pub enum State {
 pub struct TrackedOrder {
     /// The session that owns it.
     pub session: SessionId,
-    /// The time stamp of the command that entered it.
+    /// The timestamp of the command that created the order.
     pub since: Nanos,
     /// The order as the last event showed it.
     pub view: OrderView,
@@ -40,7 +40,7 @@ pub struct TrackedOrder {
     pub filled: Qty,
     /// The sum of price times quantity of its fills; equals the one in `view`.
     pub notional: Notional,
-    /// Its earlier ClOrdIDs, oldest first. The present one is in `view`.
+    /// The order's previous ClOrdIDs, oldest first. The current one is in `view`.
     pub former_names: Vec<ClOrdId>,
 }
 
@@ -49,19 +49,20 @@ type Map<K, V> = HashMap<K, V, FxBuildHasher>;
 /// All orders, by order id and by ClOrdID.
 #[derive(Clone, Debug)]
 pub(crate) struct OrderTable {
-    /// They lie end to end. Spread over a table with room for the limit, each would take a page of memory.
+    /// An `IndexMap` stores the orders contiguously. In a sparse hash table sized for the limit, each order
+    /// would touch its own memory page.
     pub(crate) all: IndexMap<OrderId, TrackedOrder, FxBuildHasher>,
     pub(crate) names: Map<(SessionId, ClOrdId), OrderId>,
     /// The finished orders, oldest first.
     pub(crate) done: VecDeque<OrderId>,
     limits: Limits,
-    /// The room for open orders that the log has asked for last; 0 if it has not.
+    /// The open-order capacity required by the last `LimitRaised` event, or 0 if there was none.
     pub(crate) raised_to: u32,
 }
 
 impl OrderTable {
     pub(crate) fn new(limits: &Limits) -> Self {
-        // One more, because an order finishes before the oldest finished one is dropped.
+        // Add one slot, because an order is marked finished before the oldest finished order is evicted.
         let room = limits.open_orders as usize + limits.done_orders as usize + 1;
         Self {
             all: IndexMap::with_capacity_and_hasher(room, FxBuildHasher),
@@ -72,7 +73,7 @@ impl OrderTable {
         }
     }
 
-    /// Raises the number of open orders that there is room for.
+    /// Raises the limit on open orders. It is never lowered.
     pub(crate) fn raise_limit(&mut self, open_orders: u32) {
         self.limits.open_orders = self.limits.open_orders.max(open_orders);
         self.raised_to = open_orders;
@@ -94,7 +95,7 @@ impl OrderTable {
         self.get(*self.names.get(&(session, name))?)
     }
 
-    /// The open order of an event.
+    /// Looks up an open order. An unknown or finished order is a fault.
     pub(crate) fn open(&self, id: OrderId) -> Result<&TrackedOrder, Fault> {
         self.get(id).filter(|order| !order.done).ok_or(Fault::UnknownOrder(id))
     }
@@ -118,7 +119,7 @@ impl OrderTable {
         self.check_cl_ord_id(session, view.cl_ord_id)
     }
 
-    /// Takes in a new order.
+    /// Inserts an order that has passed `check_new`.
     pub(crate) fn insert(&mut self, session: SessionId, since: Nanos, view: OrderView) {
         self.names.insert((session, view.cl_ord_id), view.order);
         let order = TrackedOrder {
@@ -135,7 +136,7 @@ impl OrderTable {
         self.all.insert(view.order, order);
     }
 
-    /// Updates an open order, and its ClOrdID if that has changed.
+    /// Stores an order's new state, reindexes it if its ClOrdID changed, and then applies `change`.
     pub(crate) fn update(&mut self, view: &OrderView, change: impl FnOnce(&mut TrackedOrder)) {
         let Some(order) = self.all.get_mut(&{ view.order }) else { return };
         let (old, new) = (order.view.cl_ord_id, view.cl_ord_id);

@@ -8,7 +8,7 @@ use wire::{ClOrdId, FrameError, InstrumentId, OrderId, Outbound, Price, Qty, Rep
 /// What an event changed for an [`crate::OrderManager`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Nothing that is kept here. The event is a refusal, a logon, about money, or administrative.
+    /// Nothing that the manager tracks changed, as with rejections, logons, ledger and administrative events.
     Nothing,
     /// An order was accepted.
     Opened {
@@ -17,8 +17,8 @@ pub enum Outcome {
         /// The new order.
         order: OrderView,
     },
-    /// An order was replaced, triggered or restated. It is finished if nothing is left, since a replace can
-    /// reduce the quantity to what is filled.
+    /// An order was replaced, triggered or restated. A replace that reduces the quantity to what is already
+    /// filled finishes the order.
     Changed {
         /// The session that owns it.
         session: SessionId,
@@ -27,7 +27,7 @@ pub enum Outcome {
         /// The order after.
         after: OrderView,
     },
-    /// An order was filled. It is finished if nothing is left.
+    /// An order traded. It is finished if no open quantity remains.
     Filled {
         /// The session that owns it.
         session: SessionId,
@@ -68,7 +68,7 @@ pub enum Outcome {
 pub enum Touched {
     /// No resting order changed.
     Nothing,
-    /// Levels of one side of one book.
+    /// Up to two price levels changed on one side of a book.
     Levels {
         /// The instrument.
         instrument: InstrumentId,
@@ -79,7 +79,7 @@ pub enum Touched {
         /// The price of the order's level after; `None` if it is not in the book.
         is: Option<Price>,
     },
-    /// Anything of an instrument, since it was defined or its phase changed.
+    /// Anything about the instrument may have changed, because it was defined or its phase or bands changed.
     Whole(InstrumentId),
 }
 
@@ -93,7 +93,7 @@ pub struct Inconsistent {
     pub fault: Fault,
 }
 
-/// A part of an order's state.
+/// The field of an order in which an event differs from the expected state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Part {
     /// Its order id.
@@ -177,7 +177,7 @@ pub enum Fault {
     /// The filled order is not in the book, or not at this price or in this quantity.
     #[error("order {0} is not in the book for this fill")]
     NotInBook(OrderId),
-    /// The triggered order is no waiting stop order.
+    /// The triggered order was not an untriggered stop order.
     #[error("order {0} is not a waiting stop")]
     NoStop(OrderId),
     /// The instrument was not defined.
@@ -200,13 +200,13 @@ pub enum Fault {
         /// The trade id of this event.
         found: TradeId,
     },
-    /// The other side of the last trade must come first.
+    /// Another event arrived between the two fills of a trade.
     #[error("the other side of trade {0} was to come")]
     HalfTrade(TradeId),
     /// The two sides of a trade, or a trade and its later change, contradict each other.
     #[error("an event of trade {0} contradicts an earlier one")]
     TradeDiffers(TradeId),
-    /// The changed trade is not of this day, or was busted.
+    /// A bust or correction refers to a trade that is not from this trading day, or is already busted.
     #[error("trade {0} cannot be changed: it is not of this day, or was undone")]
     UnknownTrade(TradeId),
     /// More orders are open than the consumer has capacity for.

@@ -1,5 +1,5 @@
-//! Decisions of the rulebook (docs/internals/matching.md) that no event carries: where an order rests, and which events must
-//! follow within a command.
+//! Mirrors the matching rules (docs/internals/matching.md) whose results no event reports: where an order
+//! rests, and which events a command must still produce.
 
 use wire::event::{CancelReason, Filled, Liquidity, OrderView};
 use wire::terms::{OrderType, Phase, SelfTrade, Side, Terms, TimeInForce};
@@ -8,7 +8,7 @@ use wire::{OrderId, Price, Qty};
 /// The queue of an instrument that an order is in, or would be in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum OrderQueue {
-    /// The book. Also for an order that passes through it and never rests.
+    /// The order book. This includes orders that match on entry and never rest.
     Book,
     /// The stop orders that wait for their trigger price.
     Stop,
@@ -40,7 +40,7 @@ pub(crate) fn is_unpriced(terms: &Terms) -> bool {
     matches!(terms.order_type, OrderType::Market | OrderType::Stop)
 }
 
-/// Whether the unmatched rest of an order stays in the book.
+/// Whether an order's unfilled remainder may rest in the book.
 pub(crate) fn may_rest(phase: Phase, terms: &Terms) -> bool {
     let immediate = matches!(terms.time_in_force, TimeInForce::ImmediateOrCancel | TimeInForce::FillOrKill);
     !immediate && (phase != Phase::Continuous || !is_unpriced(terms))
@@ -57,7 +57,7 @@ pub fn keeps_priority(queue: OrderQueue, was: &Terms, is: &Terms) -> bool {
     standing(was) == standing(is) && { is.qty } < { was.qty }
 }
 
-/// The price from which the collar of an order without a limit is measured.
+/// The base price for an unpriced order's collar: its stop price if it has one, or else the reference price.
 pub(crate) fn base(terms: &Terms, reference: Price) -> Price {
     if is_stop(terms) { terms.stop_price } else { reference }
 }
@@ -68,13 +68,13 @@ pub(crate) fn displayed(view: &OrderView) -> Qty {
     if display == Qty(0) { leaves } else { display.min(leaves) }
 }
 
-/// The events that must still follow. They are derived from the rulebook (docs/internals/matching.md, sections 3 and
-/// 5).
+/// Tracks which events the current command must still produce, according to docs/internals/matching.md,
+/// sections 3 and 5.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PendingEvents {
-    /// The other side of a trade.
+    /// Whether the second fill of a trade is still outstanding.
     pub(crate) half: bool,
-    /// The fill or the end of this order.
+    /// The incoming order, if it must still get a fill, restatement or cancel.
     pub(crate) order: Option<OrderId>,
     /// The quantity that an auction has yet to fill.
     pub(crate) auction: u64,
@@ -88,14 +88,14 @@ impl PendingEvents {
         !self.half && self.order.is_none() && self.auction == 0
     }
 
-    /// Records an incoming order. If it never rests, it must be filled or cancelled by the same command. So
-    /// must one with a minimum quantity, `least`.
+    /// Records an incoming order. If it cannot rest, or has a minimum quantity (`least`), the same command
+    /// must go on to fill or cancel it.
     pub(crate) fn order_entered(&mut self, order: &OrderView, rests: bool, least: Qty) {
         self.incoming = (order.order, Some({ order.terms }.self_trade));
         self.order = (!rests || least > Qty(0)).then_some(order.order);
     }
 
-    /// Records one side of a trade. `rests`: if anything of the order is left, it is in the book.
+    /// Records one side of a trade. `rests` says whether the order's remainder is in the book.
     pub(crate) fn filled(&mut self, fill: &Filled, rests: bool) {
         self.half = !self.half;
         let OrderView { order, leaves, terms, .. } = fill.order;
@@ -123,8 +123,9 @@ impl PendingEvents {
         self.auction = qty.0;
     }
 
-    /// Records an order that self-trade prevention has reduced. `rests`: it is in the book. If the mode
-    /// changes both orders, the event of the resting one comes first.
+    /// Records that self-trade prevention reduced or cancelled an order; `rests` says whether it is in the
+    /// book. If the mode affects both orders, the resting order's event comes first and the incoming order's
+    /// must follow.
     pub(crate) fn self_trade_prevented(&mut self, order: OrderId, rests: bool) {
         let (incoming, mode) = self.incoming;
         if order == incoming {

@@ -1,5 +1,8 @@
-//! What the client has said about the money that an event moves. The event itself often lacks it: only the first leg of a transfer has
-//! the value date and the metadata, and the post of a hold has at most the hold's code and reference.
+//! Recovers the client-supplied details of a transfer (code, reference, value date, metadata) for each ledger
+//! event.
+//!
+//! Events do not always repeat them. Only the first leg of a multi-leg transfer carries the value date and
+//! metadata, and the post of a hold carries at most the hold's code and reference.
 
 use persist::{Bytes, Malformed, Persist, Reader, persist};
 use std::collections::BTreeMap;
@@ -15,21 +18,22 @@ pub struct TransferDetails {
     pub code: Option<u16>,
     /// The client's reference.
     pub reference: Option<u128>,
-    /// The time for which it counts in the client's books.
+    /// The effective time of the transfer in the client's books.
     pub value_date: Option<Nanos>,
-    /// The id of the transfer that it reverses.
+    /// For a reversal, the id of the original transfer.
     pub reverses: Option<ClOrdId>,
     /// The client's metadata: any bytes, and a JSON object if the request came over HTTP.
     pub metadata: Option<Bytes>,
-    /// The participant whose lost request a repair has booked again. The request's id is that participant's.
+    /// If a repair rebooked a lost request, the participant that originally sent it and owns its id.
     pub rebooked_for: Option<ParticipantId>,
     /// The id of an operator's deposit or withdrawal.
     pub movement_id: Option<ClOrdId>,
-    /// The text behind the reference, if the client has given one.
+    /// The reference's original string, if the client supplied it as a string.
     pub reference_string: Option<Bytes>,
 }
 
-/// Stands before the text of a reference. Without one, details begin with the 0 or 1 of `code`.
+/// The tag byte that precedes a saved `reference_string`. It is unambiguous, because details without one
+/// start with the `Option` tag of `code`, which is 0 or 1.
 const WITH_TEXT: u8 = 2;
 
 impl Persist for TransferDetails {
@@ -88,17 +92,20 @@ impl TransferDetails {
     }
 }
 
-/// Remembers the details of open holds, and those of a transfer until its last leg.
+/// Keeps the details of each hold until it is resolved, and of a multi-leg transfer until its last leg.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransferTracker {
-    /// By the debit account and the id. Holds without details are left out.
+    /// The details of open holds, keyed by debit account and hold id. Holds without details are omitted.
     holds: BTreeMap<(AccountId, ClOrdId), TransferDetails>,
     legs: TransferDetails,
 }
 
 impl TransferTracker {
-    /// Applies the next event that is no drop copy, and returns the details of its money. The post of a hold has those of the hold, with
-    /// its own metadata if it has any. If the tracker has not seen the hold, the details are those of the event.
+    /// Applies the next event and returns the details of the transfer that it reports. The caller must skip
+    /// drop copies.
+    ///
+    /// The post of a hold inherits the hold's details, except that its own metadata takes precedence. If the
+    /// tracker never saw the hold, only the event's own details are returned.
     pub fn apply(&mut self, event: &Event<'_>) -> TransferDetails {
         let attached = event.attachments();
         match event.data() {

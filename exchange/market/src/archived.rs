@@ -1,7 +1,9 @@
-//! Frees the disk of the beginning of a derived file. The file keeps its length and its offsets, so its writer and its readers go on.
+//! Retention for derived files: frees disk space by punching a hole at the start of a file. Its length and
+//! offsets stay the same, so its writer and readers can keep running.
 //!
-//! What is removed was copied before to the same offsets of a file of the same name in `archive/` beside it, if there is such a
-//! directory. That may be a link to another disk. [`read`] takes the bytes from wherever they are.
+//! If an `archive/` directory exists next to the file, the bytes are first copied to a file of the same name
+//! there, at the same offsets. The directory may be a symlink to another disk. [`read`] reads from whichever
+//! file has the bytes.
 
 use archive::{EarlierArchive, link_archive};
 use rustix::fs::{FallocateFlags, SeekFrom, fallocate, seek};
@@ -12,36 +14,38 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use wire::Nanos;
 
-/// The directory for the beginnings of the files beside it.
+/// The name of the subdirectory that receives the removed prefixes of a directory's files.
 pub const ARCHIVE: &str = "archive";
-/// Whole blocks are removed: a multiple of the blocks of every file system.
+/// The granularity of removal. It is a multiple of every file system's block size.
 pub const BLOCK_LEN: u64 = 64 << 10;
-/// Bytes that are copied at once.
+/// The size of the copy buffer.
 const COPIED_LEN: u64 = 1 << 20;
-/// A record's time is not credible if it is this much later than the last write to its file.
+/// A record's timestamp is considered implausible if it is more than this far after its file's modification
+/// time.
 const MAX_CLOCK_LEAD: Nanos = Nanos(86_400 * Nanos::SECOND.0);
 
-/// Records of fixed length in the order of their times.
+/// The layout of a file of fixed-size records in timestamp order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimedRecords {
-    /// Bytes of a record.
+    /// The size of one record in bytes.
     pub len: u64,
-    /// Offset of its time, in nanoseconds as a little-endian number of 64 bits.
+    /// The offset within a record of its timestamp, a little-endian `u64` in nanoseconds.
     pub time_at: u64,
 }
 
-/// The file with the removed beginning of this one, whether it exists or not.
+/// The path of the archive file for `path`. The file need not exist.
 #[must_use]
 pub fn path_of(path: &Path) -> PathBuf {
     let beside = path.parent().unwrap_or(Path::new(""));
     beside.join(ARCHIVE).join(path.file_name().unwrap_or_default())
 }
 
-/// Lets the beginnings of the files in this directory move to `name` in `root`, usually on another disk. A second call changes
-/// nothing.
+/// Links the archive of `directory` to `name` under `root`, which is usually on another disk. The call is
+/// idempotent.
 ///
 /// # Errors
-/// `root` or the archive is missing, which may mean that its disk is not mounted; or another root is linked.
+/// `root` or the archive is missing, perhaps because its disk is not mounted, or the directory is already
+/// linked to a different root.
 pub fn link(directory: &Path, root: &Path, name: &Path) -> io::Result<()> {
     let linked = link_archive(&directory.join(ARCHIVE), root, name, EarlierArchive::Continue);
     linked.map(drop).map_err(io::Error::other)
@@ -53,7 +57,7 @@ pub(crate) fn first_kept(file: &File) -> io::Result<u64> {
         Ok(begin) => Ok(begin),
         // Everything was removed, or nothing was written.
         Err(Errno::NXIO) => Ok(file.metadata()?.len()),
-        // This file system has no holes.
+        // This file system does not support holes, so nothing can have been removed.
         Err(Errno::INVAL | Errno::OPNOTSUPP) => Ok(0),
         Err(errno) => Err(errno.into()),
     }
@@ -67,17 +71,17 @@ pub fn first_readable(path: &Path) -> io::Result<u64> {
     if path_of(path).is_file() { Ok(0) } else { first_kept(&File::open(path)?) }
 }
 
-/// Reads from an offset on, from the file or from its archive.
+/// Fills `to` from offset `from`, reading any removed bytes from the archive.
 ///
 /// # Errors
-/// [`ErrorKind::NotFound`] if the bytes were removed and are not in the archive, or that is not there; or a file cannot be read.
+/// [`ErrorKind::NotFound`] if the bytes were removed and the archive file is missing, or any read error.
 pub fn read(path: &Path, to: &mut [u8], from: u64) -> io::Result<()> {
     read_open(&File::open(path)?, path, to, from)
 }
 
 pub(crate) fn read_open(file: &File, path: &Path, to: &mut [u8], from: u64) -> io::Result<()> {
     file.read_exact_at(to, from)?;
-    // This is checked after the reading, since another thread may have removed the bytes meanwhile.
+    // Check for the hole after reading, because another thread may have punched it during the read.
     let removed = first_kept(file)?.saturating_sub(from).min(to.len() as u64);
     if removed > 0 {
         let removed = usize::try_from(removed).map_err(io::Error::other)?;
@@ -86,7 +90,8 @@ pub(crate) fn read_open(file: &File, path: &Path, to: &mut [u8], from: u64) -> i
     Ok(())
 }
 
-/// Overwrites bytes where [`read`] finds them. They must not span the beginning of what the file keeps.
+/// Overwrites bytes in the file, or in its archive if they were moved there. The range must not straddle the
+/// boundary between the two.
 ///
 /// # Errors
 /// A file cannot be written.
@@ -98,11 +103,12 @@ pub fn overwrite(path: &Path, bytes: &[u8], at: u64) -> io::Result<()> {
     file.sync_data()
 }
 
-/// Removes whole blocks before an offset. Call it in a thread that may block.
+/// Removes all whole blocks before offset `upto`, archiving them first if there is an archive. Call this from
+/// a thread that may block.
 ///
 /// # Errors
-/// The archive is not there although it is linked, or has no room; or the file system cannot remove a part of a file. Nothing is
-/// lost.
+/// The linked archive is missing or full, or the file system cannot punch holes. No data is lost in these
+/// cases.
 pub fn remove_beginning(path: &Path, upto: u64) -> io::Result<()> {
     let file = OpenOptions::new().read(true).write(true).open(path)?;
     // The last block stays, so that a file never looks empty.
@@ -137,14 +143,14 @@ fn copy(from: &File, to: &Path, begin: u64, end: u64) -> io::Result<()> {
     to.sync_all()
 }
 
-/// Removes the records before a time from a file of such records. The newest of them stays, because it
-/// proves to readers that nothing after it was removed.
+/// Removes the records older than `before`. The newest expired record is kept, because it proves to readers
+/// that nothing after it was removed.
 ///
-/// Every record is read before it is removed. A binary search would take one damaged record for the age of all
-/// records before it, and a page of zeros could then delete half of a young history.
+/// The scan is deliberately linear. A binary search would infer the age of all earlier records from a single
+/// one, so one zeroed page could delete half of a recent history.
 ///
 /// # Errors
-/// As of [`remove_beginning`].
+/// See [`remove_beginning`].
 pub fn remove_records(path: &Path, records: TimedRecords, before: Nanos) -> io::Result<()> {
     let file = File::open(path)?;
     let metadata = file.metadata()?;
@@ -156,8 +162,8 @@ pub fn remove_records(path: &Path, records: TimedRecords, before: Nanos) -> io::
     for number in first..metadata.len() / records.len {
         reader.read_exact(&mut record)?;
         let time = record[records.time_at as usize..].first_chunk().ok_or(ErrorKind::InvalidInput)?;
-        // A record without a credible time is removed only if an old record follows it. It may be damaged,
-        // be a placeholder, or date from a clock that ran ahead.
+        // A record with a zero or implausible timestamp is removed only if an expired record follows it. It
+        // may be corrupt, be a placeholder, or come from a clock that ran ahead.
         match u64::from_le_bytes(*time) {
             0 => {}
             time if time < before.0 => newest_old = number,
@@ -219,7 +225,7 @@ mod tests {
 
     #[test]
     fn damage_neither_removes_young_records_nor_keeps_old_ones() {
-        // The damaged page is in the middle. As a time, its bytes read as 0, as old, or as the far future.
+        // Corrupt a page in the middle, so that its timestamps read as 0, as expired, or as the far future.
         for damage in [0, 1, u64::MAX] {
             let dir = tempfile::tempdir().expect("a directory");
             let (path, mut all) = (dir.path().join("trades-1"), records(100_000));

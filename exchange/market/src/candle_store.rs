@@ -11,28 +11,29 @@ use std::path::{Path, PathBuf};
 use wire::{InstrumentId, Nanos};
 use zerocopy::{FromZeros, IntoBytes};
 
-/// Candles that are written at once, so that files are opened less often.
+/// Candles are written in batches of this size, so that files are opened less often.
 const BATCH: usize = 64;
 const CANDLE_LEN: u64 = size_of::<Candle>() as u64;
 const RECORDS: TimedRecords =
     TimedRecords { len: CANDLE_LEN, time_at: std::mem::offset_of!(Candle, begin) as u64 };
 
-/// The candle files of a directory. After a restart the events are applied again from event 1 on, and
-/// [`crate::Market`] returns the same candles again; those already in the files are not written twice.
+/// A directory of candle files. Writes are idempotent: when events are replayed after a restart,
+/// [`crate::Market`] yields the same candles, and those already on disk are not written again.
 #[derive(Debug)]
 pub struct CandleStore {
     dir: PathBuf,
     pub(crate) files: HashMap<(InstrumentId, Resolution), CandleFile, FxBuildHasher>,
 }
 
-/// The candles of one file.
+/// The write position and buffer of one candle file.
 #[derive(Debug, Default)]
 pub(crate) struct CandleFile {
-    /// The number of candles that were passed on to the file.
+    /// The number of candles written so far, which is the index of the first one in `waiting`.
     pub(crate) written: u64,
-    /// The first one that it has. Those before are in the files of the node whose checkpoint this one began with.
+    /// The index of the first candle in the local file. If this node started from another node's checkpoint,
+    /// only that node has the earlier candles.
     pub(crate) first: u64,
-    /// The candles after the written ones.
+    /// Candles buffered for the next batch.
     pub(crate) waiting: Vec<Candle>,
 }
 
@@ -46,11 +47,11 @@ impl CandleStore {
         Ok(Self { dir: dir.into(), files: HashMap::default() })
     }
 
-    /// Removes the candles before a time from the files of a directory, after they were copied to its
-    /// [archive](crate::archived), if it has one.
+    /// Removes the candles older than `time` from all files in `dir`, first copying them to the
+    /// [archive](crate::archived) if there is one.
     ///
     /// # Errors
-    /// A file cannot be read or changed, or the archive is not there.
+    /// A file cannot be read or changed, or the linked archive is missing.
     pub fn remove_before(dir: &Path, time: Nanos) -> io::Result<()> {
         for entry in std::fs::read_dir(dir)? {
             let entry = entry?;
@@ -61,7 +62,8 @@ impl CandleStore {
         Ok(())
     }
 
-    /// After a start with a checkpoint: makes room for the candles that a file does not have, so that all others keep their places.
+    /// After restoring a checkpoint, marks the earlier candles as absent in each file that is shorter than
+    /// the checkpoint expects. New candles are written after a gap, so they keep their usual offsets.
     pub(crate) fn leave_out_missing(&mut self) {
         for ((instrument, resolution), file) in &mut self.files {
             let length =
@@ -86,7 +88,8 @@ impl CandleStore {
         format!("{instrument}.{}", resolution.name())
     }
 
-    /// The same as [`Self::keep`]. Whenever it has written candles, it passes the file, the offset and the bytes to `written`.
+    /// Appends a candle like [`Self::keep`]. If that flushes a batch, calls `written` with the file's path,
+    /// the offset and the bytes.
     ///
     /// # Errors
     /// A file cannot be written.
@@ -151,7 +154,7 @@ fn path(dir: &Path, instrument: InstrumentId, resolution: Resolution) -> PathBuf
     dir.join(CandleStore::file_name(instrument, resolution))
 }
 
-/// The first of these candles that does not begin before a point in time.
+/// Binary-searches `candles` for the index of the first one that begins at or after `at`.
 fn first_from(file: &DerivedFile, candles: Range<u64>, at: Nanos) -> io::Result<u64> {
     let (mut low, mut high) = (candles.start, candles.end);
     while low < high {

@@ -1,5 +1,5 @@
-//! Candles: open, high, low and close prices and the volume of each time interval. Trades that are busted
-//! later stay in them; the reports show the corrected trades.
+//! OHLCV candles: the open, high, low and close prices and the volume of each interval. Candles are not
+//! adjusted when a trade is busted later; the reports show the corrected trades.
 
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
@@ -130,7 +130,8 @@ pub struct Candles {
     capacity: usize,
 }
 
-/// After a reset of the log's time, the trades of later candles count for the one that begins now. So candles stay in order.
+/// Merges all candles that start after `begin` into the one at `begin`. This keeps the ring in order when an
+/// operator has reset the log's time backwards.
 #[inline]
 fn move_back(ring: &mut VecDeque<Candle>, begin: Nanos) {
     while ring.back().is_some_and(|last| last.begin > begin)

@@ -1,4 +1,4 @@
-//! The market as bytes, and how far the files of candles are written.
+//! Saves and restores the market's state and the write positions of the candle files.
 
 use crate::candle_store::CandleFile;
 use crate::{Candle, CandleStore, Candles, Market, RecentTrades, Resolution, Trade, TradeStatus};
@@ -43,10 +43,10 @@ impl Market {
         self.candles.rings.save(to);
     }
 
-    /// Reads the state into a market that has applied no event.
+    /// Restores saved state into a market that has not applied any events.
     ///
     /// # Errors
-    /// The bytes are no such state. Then this one must not be used.
+    /// The bytes are malformed. The market may then be partly restored, and must be discarded.
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         self.books.restore(from)?;
         self.trades.restore(from)?;
@@ -55,16 +55,16 @@ impl Market {
 }
 
 impl CandleStore {
-    /// Writes how far the files are written, and the candles that wait for them.
+    /// Saves each file's write position and buffered candles.
     pub fn save(&self, to: &mut Vec<u8>) {
         self.files.save(to);
     }
 
-    /// Reads what [`CandleStore::save`] has written. Candles of files that this directory does not have, since another node has written
-    /// them, are left out.
+    /// Restores the state from [`CandleStore::save`]. If the checkpoint came from another node, candles that
+    /// exist only in that node's files are treated as absent.
     ///
     /// # Errors
-    /// The bytes are no such state. Then this store must not be used.
+    /// The bytes are malformed. The store may then be partly restored, and must be discarded.
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         from.extend::<((InstrumentId, Resolution), CandleFile)>(&mut self.files)?;
         self.leave_out_missing();

@@ -1,5 +1,5 @@
-//! A file whose content is a function of the events. When the events are applied again from event 1 on, they
-//! yield the same bytes. Its beginning may have been [removed](crate::archived) meanwhile.
+//! A file whose contents are derived deterministically from the events, so that a replay produces the same
+//! bytes. Retention may have [removed](crate::archived) a prefix of the file.
 
 use crate::archived;
 use std::fs::{File, OpenOptions};
@@ -7,16 +7,17 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-/// A derived file. Bytes that the file already has are compared instead of written. At the first difference
-/// (another history, or the rules of another release) the file is truncated and written anew from there.
+/// An append-only file that tolerates replay: bytes that it already holds are compared instead of rewritten.
+/// On a mismatch, caused by a diverged history or a different release, the file is truncated and rewritten
+/// from there.
 #[derive(Debug)]
 pub struct DerivedFile {
     path: PathBuf,
     file: File,
-    /// The length of the verified beginning of the file.
+    /// The length of the prefix that is known to match the events. Appends continue here.
     verified: u64,
     length: u64,
-    /// The beginning that was removed from the disk, in bytes.
+    /// The length of the prefix that retention has removed.
     removed: u64,
     /// Buffer for the comparison.
     existing: Vec<u8>,
@@ -34,7 +35,8 @@ impl DerivedFile {
         Ok(Self { path, file, verified, length, removed, existing: Vec::new() })
     }
 
-    /// Opens a file to write from an offset on. What it lacks before that is left out, as if it had been removed.
+    /// Opens a file for appending at offset `from`. A shorter file is extended with a hole, which is treated
+    /// like a removed prefix.
     ///
     /// # Errors
     /// The file cannot be opened or extended.
@@ -47,14 +49,14 @@ impl DerivedFile {
         Ok(opened)
     }
 
-    /// Appends bytes behind the verified beginning.
+    /// Appends `bytes` after the verified prefix. Bytes that the file already holds are only compared.
     ///
     /// # Errors
     /// The file cannot be read or written.
     pub fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         let known = usize::try_from(self.length - self.verified).unwrap_or(usize::MAX).min(bytes.len());
         let (again, new) = bytes.split_at(known);
-        // What was removed cannot be compared. It was verified when it was removed.
+        // Skip bytes in the removed prefix. They cannot be compared, and had been verified before removal.
         let removed = usize::try_from(self.removed.saturating_sub(self.verified)).unwrap_or(usize::MAX);
         let removed = removed.min(known);
         self.existing.resize(known - removed, 0);
@@ -73,7 +75,7 @@ impl DerivedFile {
         self.write(bytes)
     }
 
-    /// The length of the verified beginning.
+    /// The length of the prefix that is known to match the events.
     #[must_use]
     pub fn verified_len(&self) -> u64 {
         self.verified
@@ -82,7 +84,7 @@ impl DerivedFile {
     /// The former name of [`DerivedFile::append`].
     ///
     /// # Errors
-    /// As of that.
+    /// See [`DerivedFile::append`].
     #[deprecated(note = "renamed to `append`")]
     pub fn go_on(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.append(bytes)

@@ -1,12 +1,12 @@
-//! The public market as the events report it: books by price, trades, candles. For the market data publisher
-//! and for user interfaces.
+//! Derives public market data from the event stream: price levels, trades and candles. The market data
+//! publisher and user interfaces build on it.
 //!
-//! [`Market`] applies the events and returns what each of them changed.
+//! [`Market`] applies the events and returns what each one changed.
 //!
 //! # Invariants
 //!
-//! - The events are applied in order, each once, from event 1 on, or from where the market was saved.
-//! - The books are those of [`orders::Books`]; there is no second copy.
+//! - Events are applied in order and exactly once, starting at event 1 or where the market was saved.
+//! - Price levels are read directly from [`orders::Books`]; there is no second copy.
 //! - The crate reads no clock, and does I/O only in [`CandleStore`], [`DerivedFile`] and [`archived`].
 
 #![forbid(unsafe_code)]

@@ -1,4 +1,4 @@
-//! The whole market, and what each event changes in it.
+//! Combines books, recent trades and candles into one view, and reports what each event changes.
 
 use crate::candles::{Candles, ClosedCandle};
 use crate::trades::{RecentTrades, Trade, TradeStatus};
@@ -92,8 +92,9 @@ impl Market {
         Ok(Change { touched, trade })
     }
 
-    /// The bust or correction that this event reports, if its trade is older than the recent ones, so that [`Change::trade`] does not have
-    /// it. The trade has the time of the event, and no taker.
+    /// Returns the trade that this event busts or corrects, if it is too old to be among the recent trades
+    /// and is therefore missing from [`Change::trade`]. The result has the event's timestamp and no taker
+    /// side.
     #[must_use]
     pub fn change_of_old_trade(&self, event: &Event<'_>) -> Option<Trade> {
         let (side, standing) = match event.data() {
@@ -103,7 +104,7 @@ impl Market {
         };
         let (header, TradeSide { trade, instrument, price, qty, .. }) = (event.header(), side);
         let is_old = self.trades.trades.front().is_none_or(|oldest| trade < oldest.trade);
-        // There is an event for either side.
+        // Each side of the trade gets its own event. Use only the buyer's, to report the change once.
         (is_old && side.side == Side::Buy && header.copied().is_none()).then_some(Trade {
             trade,
             instrument,

@@ -23,7 +23,7 @@ pub struct Trade {
     pub trade: TradeId,
     /// The instrument.
     pub instrument: InstrumentId,
-    /// The time stamp of the command that caused it.
+    /// The timestamp of the command that caused the trade.
     pub at: Nanos,
     /// The price.
     pub price: Price,
@@ -35,10 +35,10 @@ pub struct Trade {
     pub standing: TradeStatus,
 }
 
-/// The last trades of the exchange.
+/// A ring buffer of the most recent trades across all instruments.
 #[derive(Clone, Debug)]
 pub struct RecentTrades {
-    /// Their trade ids have no gaps.
+    /// Oldest first. Trade ids are consecutive, so a trade's index follows from its id.
     pub(crate) trades: VecDeque<Trade>,
     pub(crate) capacity: usize,
     pub(crate) last: TradeId,
@@ -52,7 +52,8 @@ impl RecentTrades {
         Self { trades: VecDeque::with_capacity(capacity), capacity, last: TradeId(0) }
     }
 
-    /// Records a fill. Each trade has a fill event for either side; the first one yields the trade.
+    /// Records a fill. A trade has one fill event per side: the first returns the trade, and the second
+    /// returns `None`.
     pub fn fill(&mut self, at: Nanos, body: &Filled) -> Option<Trade> {
         if { body.trade } <= self.last {
             return None;
@@ -80,8 +81,8 @@ impl RecentTrades {
         Some(trade)
     }
 
-    /// Records a bust or correction. There is an event for either side; the second one changes nothing.
-    /// Returns the trade if it is still kept and has changed.
+    /// Records a bust or correction, and returns the trade if it is still kept and has changed. Each side
+    /// gets its own event, so the second one returns `None`.
     pub fn change(&mut self, side: &TradeSide, new_status: TradeStatus) -> Option<Trade> {
         let first = self.trades.front()?.trade;
         let place = usize::try_from({ side.trade }.0.checked_sub(first.0)?).ok()?;

@@ -1,30 +1,33 @@
-//! State as bytes, for the checkpoints of nodes that follow the events.
+//! Binary serialization for the checkpoints of nodes that follow the event stream.
 //!
-//! [`Persist`] is for values that are read as a whole: the types of `wire`, numbers, and collections of them. The macros [`persist!`] and
-//! [`persist_enum!`] implement it field by field, and [`persist_bytes!`] for types that are their own bytes. A state with capacities that
-//! the configuration sets has methods `save` and `restore` instead, which keep them.
+//! [`Persist`] covers self-contained values: `wire` types, numbers, and collections of them. The macros
+//! [`persist!`] and [`persist_enum!`] implement it for structs and enums, and [`persist_bytes!`] for plain
+//! data that is stored as raw bytes. State with configured capacities has `save` and `restore` methods
+//! instead, which load into an existing value and so preserve its capacities.
 //!
 //! # Invariants
-//! - What was written is read with the same fields in the same order. The reader of a file checks version and checksum before.
-//! - Nothing in the bytes makes a reader panic, or allocate more than some times their length.
+//!
+//! - The format is not self-describing: a reader must expect the same fields in the same order. Callers check
+//!   a file's version and checksum first.
+//! - No input can make a reader panic, or allocate more than a small multiple of the input's length.
 
 #![forbid(unsafe_code)]
 
 mod values;
 
-/// For [`persist_bytes!`].
+/// Re-exported for the code that [`persist_bytes!`] generates.
 #[doc(hidden)]
 pub use zerocopy;
 
-/// Why bytes cannot be read as a state.
+/// The input is truncated or holds an invalid value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("byte {at}, counted from the end, is not what this release writes there")]
 pub struct Malformed {
-    /// The number of bytes behind the place.
+    /// Where decoding failed, counted in bytes from the end of the input.
     pub at: usize,
 }
 
-/// Bytes that are being read.
+/// A cursor over serialized bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Reader<'a> {
     rest: &'a [u8],
@@ -37,37 +40,38 @@ impl<'a> Reader<'a> {
         Self { rest: bytes }
     }
 
-    /// The next bytes.
+    /// Consumes the next `len` bytes.
     ///
     /// # Errors
-    /// There are fewer.
+    /// Fewer than `len` bytes remain.
     pub fn take(&mut self, len: usize) -> Result<&'a [u8], Malformed> {
         let (taken, rest) = self.rest.split_at_checked(len).ok_or_else(|| self.malformed())?;
         self.rest = rest;
         Ok(taken)
     }
 
-    /// The next value.
+    /// Decodes the next value.
     ///
     /// # Errors
-    /// The bytes are no such value.
+    /// The bytes are not a valid `T`.
     pub fn read<T: Persist>(&mut self) -> Result<T, Malformed> {
         T::load(self)
     }
 
-    /// The number of elements that follow. Each has a byte at least.
+    /// Reads a collection's element count.
     ///
     /// # Errors
-    /// There cannot be as many.
+    /// The count exceeds the remaining bytes, which is impossible because each element takes at least one
+    /// byte.
     pub fn count(&mut self) -> Result<usize, Malformed> {
         let count = usize::try_from(self.read::<u64>()?).unwrap_or(usize::MAX);
         if count <= self.rest.len() { Ok(count) } else { Err(self.malformed()) }
     }
 
-    /// Adds the elements that [`write_all`] has written to a collection, which keeps its capacity.
+    /// Reads the elements written by [`write_all`] into an existing collection, which keeps its capacity.
     ///
     /// # Errors
-    /// The bytes are no such elements.
+    /// The count or an element is malformed.
     pub fn extend<T: Persist>(&mut self, to: &mut impl Extend<T>) -> Result<(), Malformed> {
         for _ in 0..self.count()? {
             to.extend([self.read::<T>()?]);
@@ -75,7 +79,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    /// The error for the next value.
+    /// Returns an error that points at the current read position.
     #[must_use]
     pub fn malformed(&self) -> Malformed {
         Malformed { at: self.rest.len() }
@@ -101,14 +105,15 @@ pub trait Persist: Sized {
     /// Appends the value.
     fn save(&self, to: &mut Vec<u8>);
 
-    /// Reads a value.
+    /// Decodes a value.
     ///
     /// # Errors
-    /// The bytes are no such value.
+    /// The bytes are not a valid encoding of this type.
     fn load(from: &mut Reader<'_>) -> Result<Self, Malformed>;
 }
 
-/// Bytes that are written as they are. A `Vec<u8>` would be written one by one.
+/// A byte string that is serialized with a single copy. A plain `Vec<u8>` would be written element by
+/// element.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bytes(pub Vec<u8>);
 
@@ -158,7 +163,8 @@ macro_rules! persist {
     };
 }
 
-/// Implements [`Persist`] for an enum without fields. The numbers must not change.
+/// Implements [`Persist`] for an enum without fields. The numbers are stored on disk, so they must not
+/// change.
 #[macro_export]
 macro_rules! persist_enum {
     ($name:ty { $($variant:ident = $number:literal),* $(,)? }) => {

@@ -1,4 +1,4 @@
-//! Numbers, the types of `wire`, and collections.
+//! `Persist` implementations for numbers, `wire` types and collections.
 
 use crate::{Malformed, Persist, Reader, persist, persist_bytes, write_all, write_map};
 use hashbrown::HashMap;

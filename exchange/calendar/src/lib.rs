@@ -1,4 +1,4 @@
-//! Local time: the hours of FIX sessions, and the trading days of the exchange.
+//! Schedules in local time: FIX session hours and the exchange's trading days.
 //!
 //! ```text
 //!   Zone, Weekdays (local_time)  instants and local dates
@@ -8,9 +8,9 @@
 //!
 //! Invariants:
 //!
-//! - No I/O and no clock: the time is an input.
-//! - The time zone database is part of the binary, so that every host of a cluster computes the same.
-//! - No two steps of the trading calendar have the same instant.
+//! - The crate does no I/O and reads no clock: the time is an input.
+//! - The time zone database is compiled into the binary, so every host in a cluster gets the same results.
+//! - No two steps of the trading calendar fall on the same instant.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,4 @@
-//! Time zones by their IANA names, weekdays, and dates and times as text.
+//! IANA time zones, weekday sets, and parsers for dates and times.
 
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time, Weekday};
@@ -6,7 +6,7 @@ use jiff::tz::{TimeZone, TimeZoneDatabase};
 use std::fmt;
 use wire::Nanos;
 
-/// A known name is suggested if it is at least this similar (1 is equal).
+/// The minimum Jaro similarity (1 means identical) for suggesting a zone name after a typo.
 const MIN_SIMILARITY: f64 = 0.8;
 
 /// A time zone.
@@ -41,7 +41,7 @@ impl Zone {
             let asked = name.to_ascii_lowercase();
             let similarity = |known: &str| {
                 let known = known.to_ascii_lowercase();
-                // "Zurich" alone is meant as "Europe/Zurich".
+                // Also compare with the city alone, so that "Zurich" suggests "Europe/Zurich".
                 let city = known.rsplit('/').next().unwrap_or_default();
                 strsim::jaro(&asked, &known).max(strsim::jaro(&asked, city))
             };
@@ -65,13 +65,13 @@ impl Zone {
         self.local(at).date()
     }
 
-    /// The instant of a local time. A time that the clocks skip is moved forward by the gap. Of a time that
-    /// they repeat, the first one counts.
+    /// Converts a local date and time to an instant. At a daylight saving transition, a skipped time moves
+    /// forward by the length of the gap, and a repeated time resolves to its first occurrence.
     #[must_use]
     pub fn instant(&self, date: Date, time: Time) -> Nanos {
         let at = self.0.to_ambiguous_timestamp(date.to_datetime(time)).compatible();
         let at = at.map_or(0, Timestamp::as_nanosecond);
-        // `Nanos` reaches from 1970 to the year 2554.
+        // Clamp to the range of `Nanos`, which covers the years 1970 to 2554.
         Nanos(u64::try_from(at.max(0)).unwrap_or(u64::MAX))
     }
 
@@ -97,7 +97,7 @@ impl fmt::Display for Zone {
 /// Parses a time of day: `8:00`, `08:00` or `08:00:00`. `24:00` is midnight.
 ///
 /// # Errors
-/// The text is no time of day.
+/// The string is not a valid time of day.
 pub fn parse_time(text: &str) -> Result<Time, String> {
     let refused = || format!("\"{text}\" is not a time of day: write hours and minutes, as in \"17:30\"");
     let numbers = text.trim().split(':').map(|part| {
@@ -117,7 +117,7 @@ pub fn parse_time(text: &str) -> Result<Time, String> {
 /// Parses a date: `2026-12-24`.
 ///
 /// # Errors
-/// The text is no date.
+/// The string is not a valid date.
 pub fn parse_date(text: &str) -> Result<Date, String> {
     let numbers: Option<Vec<i16>> = text.trim().split('-').map(|part| part.parse().ok()).collect();
     let date = match numbers.as_deref() {
@@ -175,7 +175,7 @@ fn bit(day: Weekday) -> u8 {
 /// Parses a weekday: `monday` or `mon`, in upper or lower case.
 ///
 /// # Errors
-/// The text is no weekday.
+/// The string is not the name of a weekday.
 pub fn parse_weekday(text: &str) -> Result<Weekday, String> {
     let name = text.trim().to_ascii_lowercase();
     let named = WEEKDAY_NAMES.iter().find(|(_, full)| *full == name || full[..3] == name);
@@ -215,7 +215,7 @@ mod tests {
             zone.instant(date.parse().expect("a date"), parse_time(time).expect("a time")).0 / Nanos::SECOND.0
         };
         assert_eq!(at("2026-01-02 09:30"), 1_767_364_200);
-        // 02:30 does not exist on this day, and 01:30 comes twice on the other.
+        // Daylight saving time skips 02:30 on 8 March, and repeats 01:30 on 1 November.
         assert_eq!(at("2026-03-08 02:30"), at("2026-03-08 03:30"));
         assert_eq!(at("2026-11-01 02:00") - at("2026-11-01 01:30"), 5_400);
         assert_eq!(zone.show(Nanos(1_767_364_200 * Nanos::SECOND.0)), "2026-01-02 09:30:00 America/New_York");

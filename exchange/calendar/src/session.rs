@@ -4,7 +4,8 @@ use crate::{Weekdays, Zone};
 use jiff::civil::{Date, Time, Weekday};
 use wire::Nanos;
 
-/// The days before and after today that are searched for a period: every session has one a week at least.
+/// How many days before and after today to search for a session period. This suffices because every session
+/// has at least one period a week.
 const SEARCHED_DAYS: i32 = 8;
 
 /// When both sequence numbers of a session are reset to 1.
@@ -25,14 +26,14 @@ pub enum ResetPolicy {
 pub struct SessionSchedule {
     /// When its sequence numbers are reset.
     pub reset: ResetPolicy,
-    /// When its client may be logged on; `None`: always.
+    /// When the client may be logged on, or `None` for always.
     pub hours: Option<SessionHours>,
 }
 
 /// The hours of a session: one period on each of several weekdays, or one period a week.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionHours {
-    /// The time zone of the times.
+    /// The time zone of `start` and `end`.
     pub zone: Zone,
     /// When a period begins.
     pub start: Time,
@@ -40,25 +41,25 @@ pub struct SessionHours {
     pub end: Time,
     /// The weekdays on which a period begins.
     pub days: Weekdays,
-    /// For one period a week: the weekday on which it ends. `days` then holds the one on which it begins.
+    /// For a weekly session, the weekday on which the period ends. `days` then holds only its start day.
     pub end_day: Option<Weekday>,
 }
 
-/// One period of a session.
+/// One continuous interval during which a session is open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SessionPeriod {
-    /// Its first instant.
+    /// The start of the period, inclusive.
     pub begins: Nanos,
-    /// The first instant after it.
+    /// The end of the period, exclusive.
     pub ends: Nanos,
 }
 
 /// Whether a client may be logged on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionState {
-    /// It may, until this period ends; `None`: always.
+    /// The client may be logged on until this period ends, or indefinitely if it is `None`.
     Open(Option<SessionPeriod>),
-    /// It may not before this instant.
+    /// The session is outside its hours, so the client may not be logged on.
     Closed {
         /// When the next period begins.
         opens: Nanos,
@@ -76,11 +77,11 @@ impl SessionSchedule {
         }
     }
 
-    /// When the session's sequence numbers were reset last by its schedule: both begin at 1 after this
-    /// instant. `None` if the schedule never resets them, or with every Logon.
+    /// The time of the most recent scheduled reset of both sequence numbers to 1. Returns `None` for the
+    /// policies `Never` and `Logon`.
     ///
-    /// `trading_day` is when the exchange's present trading day began (the stamp of the last `EndDay`; 0
-    /// before the first one).
+    /// `trading_day` is the start of the current trading day: the timestamp of the last `EndDay` command, or
+    /// 0 before the first one.
     #[must_use]
     pub fn last_reset(&self, now: Nanos, trading_day: Nanos) -> Option<Nanos> {
         match (self.reset, &self.hours) {

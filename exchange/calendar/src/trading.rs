@@ -8,16 +8,15 @@ use std::fmt;
 use wire::Nanos;
 use wire::terms::Phase;
 
-/// Seconds of a day.
 const DAY_SECONDS: i32 = 86_400;
-/// The days that are searched for a step: no exchange is closed for longer.
+/// How many days to search for the next or previous step. No exchange stays closed for longer.
 const SEARCHED_DAYS: i32 = 400;
 
-/// The times of one trading day, in their order. A day that opens at 18:00 and closes at 17:00 opens on the
-/// evening before.
+/// The local times of one trading day, in chronological order. They can span midnight: a day that opens at
+/// 18:00 and closes at 17:00 opens on the previous evening.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TradingHours {
-    /// From here on orders are accepted and not matched.
+    /// Pre-open begins: orders are accepted but not matched.
     pub pre_open: Option<Time>,
     /// The opening auction begins.
     pub opening_auction: Option<Time>,
@@ -25,13 +24,13 @@ pub struct TradingHours {
     pub open: Time,
     /// The closing auction begins.
     pub closing_auction: Option<Time>,
-    /// Trading ends. The date of this time is that of the trading day.
+    /// Trading ends. The trading day takes its date from the close.
     pub close: Time,
     /// The trading day ends.
     pub end_of_day: Time,
 }
 
-/// What the calendar does to the exchange.
+/// A transition that the calendar schedules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CalendarStep {
     /// All instruments go into this phase.
@@ -40,10 +39,11 @@ pub enum CalendarStep {
     EndDay,
 }
 
-/// A step and its instant. No two steps have the same instant, so a time alone says which steps are done.
+/// A step and its scheduled time. No two steps share a time, so one timestamp is enough to tell which steps
+/// are done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScheduledStep {
-    /// Its instant.
+    /// When the step is due.
     pub at: Nanos,
     /// The step.
     pub step: CalendarStep,
@@ -59,21 +59,21 @@ pub struct TradingCalendar {
     special_days: BTreeMap<Date, TradingHours>,
 }
 
-/// A day of the market. Days follow each other without gaps; there need not be any trading on them.
+/// The time span that belongs to one market date. These spans have no gaps, so non-trading days have one too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TradingDay {
     /// Its date.
     pub date: wire::calendar::Date,
-    /// Its first instant.
+    /// The start of the day, inclusive.
     pub begin: Nanos,
-    /// The first instant after it.
+    /// The end of the day, exclusive.
     pub end: Nanos,
 }
 
-/// Why the hours of a trading day are refused.
+/// Why trading hours are invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HoursError {
-    /// More than a day lies between the first and the last time, or between those of different days.
+    /// The ordinary and special hours together span more than 24 hours, so consecutive days could overlap.
     #[error(
         "the times of a trading day must follow each other within 24 hours: pre_open, opening_auction, open, closing_auction, close, end_of_day"
     )]
@@ -81,9 +81,10 @@ pub enum HoursError {
 }
 
 impl TradingHours {
-    /// Its steps, in their order, in seconds from the midnight at which its date begins.
+    /// The day's steps in order, each with its offset in seconds from the midnight that starts the trading
+    /// date. Steps on the previous evening have negative offsets.
     fn steps(&self) -> Vec<(i32, CalendarStep)> {
-        // A close at midnight is the end of the day, and not its beginning.
+        // A close at midnight means 24:00, not 00:00.
         let close = Some(seconds(self.close)).filter(|close| *close > 0).unwrap_or(DAY_SECONDS);
         let before = [
             (self.closing_auction, Phase::ClosingAuction),
@@ -95,19 +96,21 @@ impl TradingHours {
         let mut next = close;
         for (time, phase) in before {
             let Some(time) = time else { continue };
-            // The latest such time before the next step, which may be on the day before.
+            // Take the last occurrence of this time of day before the next step. It may fall on the previous
+            // day.
             next -= 1 + (next - 1 - seconds(time)).rem_euclid(DAY_SECONDS);
             steps.push((next, CalendarStep::Phase(phase)));
         }
         steps.reverse();
         let end = close + (seconds(self.end_of_day) - close).rem_euclid(DAY_SECONDS);
-        // An operator may have opened instruments after the close. They are closed again, or the day could
-        // not end.
+        // Close all instruments again just before ending the day. An operator may have reopened some since
+        // the close, which would make `EndDay` fail.
         steps.extend([(end, CalendarStep::Phase(Phase::Closed)), (end, CalendarStep::EndDay)]);
         steps
     }
 
-    /// The same hours with the end of the day so long after the close, or as late as the next day allows.
+    /// Returns these hours with `end_of_day` set to `delay` after the close, but no later than the next day's
+    /// first step.
     #[must_use]
     pub fn ending_after(self, delay: Nanos) -> Self {
         let steps = self.steps();
@@ -117,8 +120,8 @@ impl TradingHours {
         Self { end_of_day: time_of(end.rem_euclid(DAY_SECONDS)), ..self }
     }
 
-    /// The hours of a day that closes at another time. The closing auction and the end of the day move with
-    /// the close.
+    /// Returns the `ordinary` hours with a different close, as for a half day. The closing auction and the
+    /// end of day shift by the same amount.
     #[must_use]
     pub fn shortened(ordinary: &Self, close: Time) -> Self {
         let moved = |time: Time| {
@@ -134,8 +137,8 @@ impl TradingHours {
 }
 
 impl TradingCalendar {
-    /// A calendar of these local times, on these weekdays, but not on `holidays`, and with other hours on
-    /// `special_days`.
+    /// Creates a calendar that trades during `hours` on `weekdays`, except on `holidays`. `special_days` have
+    /// their own hours.
     ///
     /// # Errors
     /// Trading days would overlap.
@@ -158,7 +161,7 @@ impl TradingCalendar {
         Ok(Self { zone, weekdays, hours, holidays, special_days })
     }
 
-    /// The time zone of its times.
+    /// The time zone of the trading hours.
     #[must_use]
     pub fn zone(&self) -> &Zone {
         &self.zone
@@ -171,7 +174,7 @@ impl TradingCalendar {
         !self.holidays.contains(&date) && (is_special || self.weekdays.contains(date.weekday()))
     }
 
-    /// The steps of the trading day of this date, in their order; none if it is no trading day.
+    /// The steps for this trading date, in order. Empty if the date is not a trading day.
     #[must_use]
     pub fn steps_of(&self, date: Date) -> Vec<ScheduledStep> {
         if !self.is_trading_day(date) {
@@ -184,8 +187,8 @@ impl TradingCalendar {
                 later(date, seconds.div_euclid(DAY_SECONDS)),
                 time_of(seconds.rem_euclid(DAY_SECONDS)),
             );
-            // A day that ends when the next one begins ends first. The order also holds where clocks skip an
-            // hour.
+            // Break ties by adding a few nanoseconds, so that a day ends before the next one begins at the
+            // same local time. The `max` keeps steps in order when daylight saving time skips an hour.
             last = Nanos(local.0.saturating_add(rank(step))).max(Nanos(last.0 + 1));
             ScheduledStep { at: last, step }
         });
@@ -218,9 +221,10 @@ impl TradingCalendar {
         last.unwrap_or(Phase::Closed)
     }
 
-    /// The steps after `since`, up to and including `now`, that are to be done now. As a rule that is one.
-    /// After an outage it is those that still matter: the end of a day that has ended, and the present phase.
-    /// Phases that are over are skipped.
+    /// The steps to execute now, out of those scheduled after `since` and up to and including `now`.
+    ///
+    /// Usually that is a single step. After an outage, only the steps that still matter are returned: the
+    /// last end of day and the current phase. Phases that are already over are skipped.
     #[must_use]
     pub fn due_steps(&self, since: Nanos, now: Nanos) -> Vec<ScheduledStep> {
         let (first, today) = (self.zone.date(since), self.zone.date(now));
@@ -231,14 +235,14 @@ impl TradingCalendar {
             .filter(|step| step.at > since && step.at <= now)
             .collect();
         let ended = missed.iter().rposition(|step| step.step == CalendarStep::EndDay);
-        // The step before the end of a day closes the exchange.
+        // Keep the step before `EndDay` too, because it closes all instruments, as `EndDay` requires.
         let (end, rest) = match ended {
             None => (&missed[..0], &missed[..]),
             Some(at) => (&missed[at.saturating_sub(1)..=at], &missed[at + 1..]),
         };
         let mut due = end.to_vec();
         if let Some((last, before)) = rest.split_last() {
-            // A closing auction can only follow continuous trading.
+            // A closing auction can only follow continuous trading, so do not skip a missed open before one.
             let opening = before.iter().find(|step| step.step == CalendarStep::Phase(Phase::Continuous));
             due.extend(opening.filter(|_| last.step == CalendarStep::Phase(Phase::ClosingAuction)));
             due.push(*last);
@@ -246,8 +250,8 @@ impl TradingCalendar {
         due
     }
 
-    /// The trading day of this instant. It is the date in the market's time zone, or already the next one if
-    /// that day's trading begins in the evening.
+    /// The trading day that contains `at`. This is the date in the market's time zone, or the next date if
+    /// that day's trading has already begun in the evening.
     #[must_use]
     pub fn trading_day(&self, at: Nanos) -> TradingDay {
         let today = self.zone.date(at);
@@ -256,7 +260,7 @@ impl TradingCalendar {
         days.find(|day| at < day.end).unwrap_or_else(|| self.day(later(today, 2)))
     }
 
-    /// The day of this date; `None` if there is no such date.
+    /// The trading day for `date`, or `None` if the date is invalid.
     #[must_use]
     pub fn day_of(&self, date: wire::calendar::Date) -> Option<TradingDay> {
         let wire::calendar::Date { year, month, day } = date;
@@ -274,13 +278,13 @@ impl TradingCalendar {
         TradingDay { date: written, begin: self.end_of(later(date, -1)), end: self.end_of(date) }
     }
 
-    /// The first instant after a day: midnight, or the evening before if the next day's trading begins then.
-    /// An order that is good till this day expires here.
+    /// The exclusive end of a trading day, when good-till-date orders for that date expire. This is midnight
+    /// or just after the day's last step, whichever is later, but no later than the next day's first step.
     #[must_use]
     pub fn end_of(&self, date: Date) -> Nanos {
         let midnight = self.zone.instant(later(date, 1), Time::midnight());
         let ended = self.steps_of(date).last().map_or(Nanos(0), |last| Nanos(last.at.0 + 1));
-        // The next trading day may begin in the evening before.
+        // The next trading day may start before midnight, which cuts this one short.
         let next = self.steps_of(later(date, 1)).first().map_or(Nanos(u64::MAX), |first| first.at);
         midnight.max(ended).min(next)
     }
@@ -300,8 +304,8 @@ impl fmt::Display for CalendarStep {
     }
 }
 
-/// When an order that is good till a day expires. `day` is that day's midnight in UTC, as ExpireDate (432) is
-/// parsed. Without a calendar the day is that of UTC.
+/// The expiry time of a good-till-date order. `day` is the parsed ExpireDate(432), that is, midnight UTC at
+/// the start of that date. Without a calendar, the order expires at the end of the UTC day.
 #[must_use]
 pub fn good_till_expiry(calendar: Option<&TradingCalendar>, day: Nanos) -> Nanos {
     let date = Zone::UTC.date(day);
@@ -309,7 +313,7 @@ pub fn good_till_expiry(calendar: Option<&TradingCalendar>, day: Nanos) -> Nanos
         .map_or_else(|| Zone::UTC.instant(later(date, 1), Time::midnight()), |calendar| calendar.end_of(date))
 }
 
-/// The order of steps that fall on one instant.
+/// The offset in nanoseconds that orders steps scheduled for the same local time.
 fn rank(step: CalendarStep) -> u64 {
     match step {
         CalendarStep::Phase(Phase::Closed | Phase::Halted) => 0,

@@ -1,4 +1,5 @@
-//! What operators do, in words: with names and decimal amounts. For the audit trail, for an operator who approves, and for the console.
+//! Describes operator actions in plain language, with names and decimal amounts instead of ids and raw units.
+//! The text appears in the audit trail, in approval requests and in the console.
 
 use cluster::{OperatorRequest, SignedInstruction, control};
 use decimals::amount::format as decimal;
@@ -16,7 +17,7 @@ use wire::{
     ExtraCommand, ExtraEvent, InstrumentId, Money, ParticipantId, Price, Qty, SessionId,
 };
 
-/// What the numbers of the log stand for. `None` leaves a number as it is.
+/// Resolves the log's numeric ids for display. Where a lookup returns `None`, the raw number is shown.
 pub trait Names {
     /// The code and the decimals of a currency.
     fn currency(&self, id: CurrencyId) -> Option<(CurrencyCode, u8)>;
@@ -32,7 +33,8 @@ pub trait Names {
     fn traded_instrument(&self, trade: wire::TradeId) -> Option<InstrumentId>;
 }
 
-/// What an event says that an operator has done, and who that was if the event's body says. `None` for other events.
+/// Describes the operator action that an event reports, or returns `None` if it reports none. The second
+/// value identifies the operator, and is empty if the event's body does not.
 #[must_use]
 pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, OperatorAction)> {
     let (say, unnamed) = (Phrases { names, attached: event.attachments() }, OperatorAction::default());
@@ -129,7 +131,7 @@ fn describe_extra(event: ExtraEvent<'_>, say: &Phrases<'_>) -> Option<(String, O
     })
 }
 
-/// The attached debts, as in "account users:7 owes 0.1 BTC".
+/// Describes the debts in the attachments, for example "account users:7 owes 0.1 BTC".
 #[must_use]
 pub fn describe_debts(attached: Attachments<'_>, names: &dyn Names) -> String {
     let say = Phrases { names, attached };
@@ -143,7 +145,7 @@ pub fn describe_debts(attached: Attachments<'_>, names: &dyn Names) -> String {
     Debt::all_of(attached).iter().map(debt).collect::<Vec<_>>().join(", ")
 }
 
-/// The command of the attached instruction, in words.
+/// Describes the command inside a proposal's attached instruction.
 fn describe_proposed(attached: Attachments<'_>, names: &dyn Names) -> Option<String> {
     let signed: SignedInstruction = control::decode(attached.get(AttachmentKind::Instruction)?).ok()?;
     let OperatorRequest::Command(proposed) = signed.instruction().ok()?.request else { return None };
@@ -151,7 +153,7 @@ fn describe_proposed(attached: Attachments<'_>, names: &dyn Names) -> Option<Str
     describe_command(&command, proposed.parts().1, names).or_else(|| Some(command.name()))
 }
 
-/// What a command would do; `None` for those that the administration API does not send.
+/// Describes what a command would do. Returns `None` for commands that the admin API does not send.
 #[must_use]
 pub fn describe_command(
     command: &AnyCommand<'_>,
@@ -227,7 +229,7 @@ pub fn describe_command(
     })
 }
 
-/// The name of a value in lower case, with blanks: "opening auction".
+/// Converts an enum variant's name to lower-case words: `OpeningAuction` becomes "opening auction".
 fn word(value: impl std::fmt::Debug) -> String {
     let spaced = format!("{value:?}").chars().fold(String::new(), |mut text, letter| {
         text.extend(letter.is_uppercase().then_some(' '));
@@ -461,7 +463,7 @@ impl Phrases<'_> {
         }
     }
 
-    /// The ticks, the lot and the fees that are attached.
+    /// Describes the tick table, lot size and fee tiers in the attachments.
     fn terms(&self, price_decimals: u8, qty_decimals: u8) -> String {
         let price = |price: Price| decimal(price.0, price_decimals);
         let bands = TickBand::all_of(self.attached).iter();

@@ -1,5 +1,8 @@
-//! What a leader stamps by itself: the steps of the trading calendar, and entries of the configuration that the log does not
-//! define yet.
+//! The commands that the leading sequencer issues on its own: trading calendar steps, and definitions for
+//! configuration entries that are not in the log yet.
+//!
+//! A new leader works out what is outstanding from the log alone, so a failover does not repeat these
+//! commands. Where the configuration contradicts the log, the log wins.
 
 use crate::calendar_steps::CalendarSteps;
 use crate::defined::{Defined, encode};
@@ -11,24 +14,24 @@ use std::collections::VecDeque;
 use wire::command::{EndDay, NameSession, OperatorAction, Phase, SetPhase};
 use wire::{CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
 
-/// The first rules under which the log has the CompIDs of sessions.
+/// The first rules version that records session CompIDs in the log.
 const NAMING: Rules = CommandKind::NameSession.since();
 
-/// The rules under which quantities can have decimals.
+/// The first rules version that supports fractional quantities.
 const FRACTIONS: Rules = Rules::QUANTITY_DECIMALS_SINCE;
 
-/// The most entries of the configuration that are reported one by one.
+/// The maximum number of individual warnings for each kind of mismatch between the configuration and the log.
 const MOST_NAMED: usize = 20;
 
-/// The agenda of the exchange.
+/// Supplies the leading sequencer with calendar steps and with definitions from the configuration.
 #[derive(Debug)]
 pub struct ExchangeAgenda {
     configuration: Configuration,
     committed: Defined,
-    /// The active rules. This field and the following ones are set when the sequencer begins to lead.
+    /// The active rules version. This and the following fields are reset when the sequencer becomes leader.
     rules: Rules,
     calendar_steps: CalendarSteps,
-    /// Entries of the configuration that the log does not define yet. The commands of one entry are stamped together.
+    /// Configuration entries that the log does not define yet. Each entry's commands are sequenced together.
     additions: VecDeque<Vec<FoundingCommand>>,
     /// CompIDs that the log does not have yet.
     names: VecDeque<NameSession>,
@@ -95,7 +98,8 @@ impl Agenda for ExchangeAgenda {
             let commands = self.additions.pop_front()?;
             return Some(commands.into_iter().map(|founding| self.definition(time, founding)).collect());
         }
-        // There may be many names, and no client waits for them, so half of the room stays free.
+        // `NameSession` commands can be numerous and no client waits for them, so issue them only while the
+        // window of uncommitted commands is less than half full.
         if uncommitted >= limit / 2 {
             return None;
         }
@@ -115,7 +119,7 @@ impl Agenda for ExchangeAgenda {
 }
 
 impl ExchangeAgenda {
-    /// The agenda of this configuration, before the first frame.
+    /// Creates the agenda for a configuration, starting from an empty log.
     #[must_use]
     pub fn new(configuration: &Configuration) -> Self {
         Self {
@@ -128,11 +132,12 @@ impl ExchangeAgenda {
         }
     }
 
-    /// The command that defines an entry of the configuration at this time.
+    /// Builds the command for a configuration entry, adapted to the trading phase at `time` and the active
+    /// rules.
     fn definition(&self, time: Nanos, mut founding: FoundingCommand) -> OwnCommand {
         let mut attachments = self.configuration.founding_attachments(&founding);
         if let FoundingCommand::Instrument(body) = &mut founding {
-            // With a calendar, a new instrument begins in the present phase.
+            // With a calendar, a new instrument starts in the currently scheduled phase.
             if let Some(calendar) = &self.configuration.calendar
                 && matches!(body.terms.phase, Phase::Closed | Phase::Continuous)
             {
@@ -150,8 +155,8 @@ impl ExchangeAgenda {
         OwnCommand { attachments, ..encode(&founding) }
     }
 
-    /// Reports where the configuration contradicts the log, and queues its new entries. A new exchange gets all entries
-    /// anyway.
+    /// Warns where the configuration disagrees with the log, and queues its new entries. For a new exchange
+    /// (`is_new`), only session names are queued, because `begin` issues all entries anyway.
     fn compare(&mut self, present: &Defined, is_new: bool) {
         let configuration = &self.configuration;
         let found = configuration.compare(&present.definitions);
@@ -215,7 +220,7 @@ impl ExchangeAgenda {
                 );
             }
         }
-        // The last leader may have been lost among the commands of one entry.
+        // The previous leader may have failed partway through an entry's commands. Finish that entry first.
         for group in groups(&configuration.founding()) {
             let rest = present.missing_commands(&group);
             if !rest.is_empty() {
@@ -225,7 +230,7 @@ impl ExchangeAgenda {
     }
 }
 
-/// Groups the commands by their entry of the configuration.
+/// Groups the commands by the configuration entry that they define.
 fn groups(founding: &[FoundingCommand]) -> Vec<Vec<FoundingCommand>> {
     let mut groups = std::collections::BTreeMap::new();
     for founding in founding {

@@ -1,14 +1,14 @@
-//! The steps of the trading calendar that the leader has to stamp.
+//! Tracks the trading calendar steps that the leader still has to sequence.
 //!
-//! A step is stamped with its own time, and no other frame at or behind that time comes before it. So the stamp of the last
-//! frame tells which steps are done: each is done once, whichever sequencer leads, and a new leader knows which ones were
-//! missed.
+//! A step's frame carries the scheduled time as its timestamp, and no frame with that time or a later one may
+//! precede it. The log's last timestamp therefore shows which steps are done. A new leader can tell which
+//! were missed, and never repeats one.
 
 use calendar::{ScheduledStep, TradingCalendar};
 use std::collections::VecDeque;
 use wire::Nanos;
 
-/// The steps of the calendar that are not stamped yet.
+/// The calendar steps that have not been sequenced yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CalendarSteps {
     calendar: Option<TradingCalendar>,
@@ -21,7 +21,7 @@ pub(crate) struct CalendarSteps {
 }
 
 impl CalendarSteps {
-    /// The steps for a leader whose log ends with a frame stamped at `since`.
+    /// Creates the schedule for a leader whose log ends with the timestamp `since`.
     pub(crate) fn new(calendar: Option<TradingCalendar>, since: Nanos, now: Nanos) -> Self {
         let mut steps = Self { calendar, done: since, due: VecDeque::new(), next: Nanos(0) };
         steps.refresh(now);
@@ -33,7 +33,7 @@ impl CalendarSteps {
         self.due.front().map_or(self.next, |step| step.at)
     }
 
-    /// The next step, if it is due. It counts as done from here on.
+    /// Returns the next step if it is due, and marks it as done.
     pub(crate) fn poll(&mut self, now: Nanos) -> Option<ScheduledStep> {
         if self.due.is_empty() && self.next <= now {
             self.refresh(now);
@@ -92,7 +92,7 @@ mod tests {
         assert!(steps.next() <= open && open >= at(9) && open < at(10));
         assert_eq!(steps.poll(open).map(|step| step.step), Some(CalendarStep::Phase(Phase::Continuous)));
         assert_eq!(steps.poll(at(10)), None);
-        // A process that stood still for a night ends the day and begins the next one.
+        // After stalling overnight, the leader ends the missed day and opens the next one.
         let done: Vec<CalendarStep> =
             std::iter::from_fn(|| steps.poll(at(24 + 10))).map(|step| step.step).collect();
         assert_eq!(
@@ -106,10 +106,11 @@ mod tests {
         assert!(steps.next() > at(24 + 10));
     }
 
-    /// Frames of a log: their stamps, and the step that was stamped there, if one was.
+    /// A simplified log: each frame's timestamp, and its calendar step if it is one.
     type Log = Vec<(Nanos, Option<CalendarStep>)>;
 
-    /// A leader stamps a tick a minute until this time. The next leader lacks the last `lost` frames.
+    /// Simulates a leader that sequences one tick a minute until `until`, then fails and loses its last
+    /// `lost` frames.
     fn lead(log: &mut Log, epoch: u32, (from, until): (Nanos, Nanos), lost: usize) {
         let since = log.last().map_or(from, |(at, _)| *at);
         let mut steps = CalendarSteps::new(trading(), since, from);
@@ -140,8 +141,8 @@ mod tests {
     }
 
     proptest! {
-        /// Leaders are lost with the end of their logs, and their clocks differ. Each step of the calendar is still in
-        /// the log once, before all frames of a later time.
+        /// Leaders fail and lose their log tails, and their clocks are skewed. Each calendar step must still
+        /// appear in the log exactly once, before every frame with a later timestamp.
         #[test]
         fn each_step_stands_in_the_log_once_whichever_sequencer_leads(
             reigns in prop::collection::vec((1..600_u64, 0..6_usize, 0..120_u64), 1..30),

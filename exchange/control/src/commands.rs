@@ -1,5 +1,5 @@
-//! Builds operators' commands from what they have typed, for the console and the administration API. Each of these finds the names
-//! itself: the console in the configuration, and the API in the log.
+//! Builds operator commands from user input, for the console and the admin API. Callers resolve names to ids
+//! themselves: the console from the configuration, and the API from the log.
 
 use cluster::AdminCommand;
 use wire::batch::MovementId;
@@ -20,11 +20,11 @@ use wire::{
     SessionId, TradeId,
 };
 
-/// A value that no command can have.
+/// An input field that failed validation.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {reason}")]
 pub struct InvalidField {
-    /// Its name.
+    /// The name of the invalid field.
     pub field: &'static str,
     reason: String,
 }
@@ -35,7 +35,7 @@ fn require(is_valid: bool, field: &'static str, reason: impl Into<String>) -> Ch
     if is_valid { Ok(()) } else { Err(InvalidField { field, reason: reason.into() }) }
 }
 
-/// A decimal number in its smallest units.
+/// Parses a signed decimal string as an integer scaled by 10^`decimals`.
 pub fn units<T: TryFrom<i128>>(field: &'static str, text: &str, decimals: u8) -> Checked<T> {
     let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |digits| (-1, digits));
     let units =
@@ -43,7 +43,7 @@ pub fn units<T: TryFrom<i128>>(field: &'static str, text: &str, decimals: u8) ->
     T::try_from(sign * units).map_err(|_| InvalidField { field, reason: "it is out of range".to_owned() })
 }
 
-/// A price of the instrument, or 0.
+/// Parses a price with the instrument's decimals. It must be between 0 and `MAX_PRICE`, inclusive.
 pub fn price(field: &'static str, text: &str, terms: &InstrumentTerms) -> Checked<Price> {
     let price = Price(units(field, text, terms.price_decimals)?);
     require(price >= Price(0), field, "it must not be below zero")?;
@@ -51,19 +51,19 @@ pub fn price(field: &'static str, text: &str, terms: &InstrumentTerms) -> Checke
     Ok(price)
 }
 
-/// A quantity of the instrument.
+/// Parses a quantity with the instrument's decimals.
 pub fn quantity(field: &'static str, text: &str, terms: &InstrumentTerms) -> Checked<Qty> {
     units(field, text, terms.quantity_decimals()).map(Qty)
 }
 
-/// The lowest value of an order, for [`set_market`].
+/// Parses a minimum order value, for [`set_market`].
 pub fn minimum_value(field: &'static str, text: &str, decimals: u8) -> Checked<MinimumValue> {
     let value = units(field, text, decimals)?;
     require(value >= 0, field, "it must not be below zero")?;
     Ok(MinimumValue(Money(value)))
 }
 
-/// Attaches the id under which a movement of money is executed once.
+/// Attaches an idempotency key to a deposit or withdrawal.
 pub fn attach_id(id: &str, to: &mut AttachmentBuffer) -> Checked<()> {
     let key = ClOrdId::key_of(id.as_bytes())
         .map_err(|error| InvalidField { field: "id", reason: format!("it {error}") })?;
@@ -103,7 +103,8 @@ pub fn set_reference(instrument: InstrumentId, price: Price, act: OperatorAction
     AdminCommand::of_extra(&SetReference { instrument, reserved: [0; 4], price, act })
 }
 
-/// Corrects a trade, or busts it if there is no correction. With `unless_debt` it is rejected if a balance would fall below zero.
+/// Corrects a trade, or busts it if `correction` is `None`. With `unless_debt`, the engine rejects the
+/// command if it would make a balance negative.
 #[must_use]
 pub fn change_trade(
     trade: TradeId,
@@ -118,13 +119,13 @@ pub fn change_trade(
     if unless_debt { command.with_value(&UnlessDebt(1)) } else { command }
 }
 
-/// Sets the tier of a participant's new orders.
+/// Sets the fee tier that applies to a participant's new orders.
 pub fn set_fee_tier(participant: ParticipantId, tier: u8, act: OperatorAction) -> Checked {
     require(usize::from(tier) < MAX_FEE_TIERS, "tier", format!("it must be below {MAX_FEE_TIERS}"))?;
     Ok(AdminCommand::of_extra(&SetFeeTier { participant, tier, act }))
 }
 
-/// Stops a participant, or lets it trade.
+/// Stops or resumes trading for a participant.
 #[must_use]
 pub fn set_trading(participant: ParticipantId, trading: Trading, act: OperatorAction) -> AdminCommand {
     AdminCommand::of(&SetTrading { participant, trading, reserved: [0; 3], act })
@@ -140,7 +141,7 @@ pub fn set_verification(
     AdminCommand::of(&SetVerification { participant, verification, reserved: [0; 3], act })
 }
 
-/// Sets what an account may do with its money.
+/// Sets an account's status (such as frozen or closed) and whether it may be overdrawn.
 #[must_use]
 pub fn set_account_status(
     account: AccountId,
@@ -151,25 +152,25 @@ pub fn set_account_status(
     AdminCommand::of(&SetAccountStatus { account, status, overdraft, reserved: [0; 2], act })
 }
 
-/// Sets the phase of an instrument, or of all.
+/// Sets the trading phase of one instrument, or of all with `InstrumentId::ALL`.
 #[must_use]
 pub fn set_phase(instrument: InstrumentId, phase: Phase, act: OperatorAction) -> AdminCommand {
     AdminCommand::of(&SetPhase { instrument, phase, reserved: [0; 3], act })
 }
 
-/// Sets these terms of an instrument.
+/// Changes the instrument parameters given in `terms`, such as ticks, lot size and fees.
 #[must_use]
 pub fn set_market(instrument: InstrumentId, terms: &AttachmentBuffer, act: OperatorAction) -> AdminCommand {
     AdminCommand::of_extra(&SetMarket { instrument, act }).with(terms.get())
 }
 
-/// Cancels the orders of the session, account, participant or instrument with the number `subject`.
+/// Cancels the orders of the session, account, participant or instrument whose id is `subject`.
 #[must_use]
 pub fn cancel_orders(scope: MassScope, subject: u32, act: OperatorAction) -> AdminCommand {
     AdminCommand::of(&MassCancelFor { scope, reserved: [0; 3], subject, act })
 }
 
-/// Raises a limit of the engines.
+/// Raises one of the engines' capacity limits.
 #[must_use]
 pub fn raise_limit(limit: EngineLimit, value: u32, act: OperatorAction) -> AdminCommand {
     AdminCommand::of(&RaiseLimit { limit, reserved: [0; 3], value, act })

@@ -1,4 +1,4 @@
-//! What the log defines, as far as a new leader needs it.
+//! Tracks the definitions in the log, so that a new leader knows which configuration entries are missing.
 
 use app::{Logged, OwnCommand};
 use node::FoundingCommand;
@@ -6,21 +6,22 @@ use node::configuration::Definitions;
 use wire::frame::{FRAME_HEADER_LEN, Origin};
 use wire::{AttachmentBuffer, Command, Event, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq, prelude};
 
-/// A pure function of the frames up to some position, or of a snapshot and the frames after it.
+/// The definitions in the log up to some position. They depend only on the frames up to there, or on a
+/// snapshot and the frames after it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Defined {
     pub(crate) definitions: Definitions,
-    /// The administrative commands of sequencers at the end of the log. A leader may have been lost before it stamped the
-    /// rest of a group.
+    /// The administrative commands that sequencers issued at the very end of the log. They reveal whether a
+    /// leader failed partway through the commands of one configuration entry.
     last: Vec<Logged>,
 }
 
 impl Defined {
-    /// From the definitions in a snapshot.
+    /// Rebuilds the state from the definition events in a snapshot.
     pub(crate) fn restore(events: &[u8]) -> Self {
         let mut definitions = Definitions::default();
         for bytes in prelude::messages(events) {
-            // A later release may have events that this one cannot read.
+            // Skip events that cannot be decoded, since a newer release may have written them.
             if let Ok(event) = Event::read(bytes)
                 && let Ok(data) = event.data()
             {
@@ -44,8 +45,8 @@ impl Defined {
         }
     }
 
-    /// The rest of a group of commands of which the last leader has stamped only the first ones. Empty if it has stamped
-    /// none or all.
+    /// If the previous leader sequenced only part of `commands`, returns the rest. The result is empty if it
+    /// sequenced none or all of them.
     pub(crate) fn missing_commands(&self, commands: &[FoundingCommand]) -> Vec<FoundingCommand> {
         let (there, missing): (Vec<FoundingCommand>, Vec<FoundingCommand>) =
             commands.iter().partition(|founding| {
@@ -56,7 +57,8 @@ impl Defined {
     }
 }
 
-/// A founding command as the sequencer takes it, without attachments.
+/// Encodes a founding command (one that defines a configuration entry) for the sequencer, without
+/// attachments.
 #[must_use]
 pub fn encode(founding: &FoundingCommand) -> OwnCommand {
     let mut frame = [0; MAX_FRAME_LEN];
@@ -158,7 +160,7 @@ mod tests {
             } else {
                 assert_eq!((rest.as_slice(), again.len()), (&account.commands[stamped..], 0));
             }
-            // Once another command follows, the group was complete.
+            // Once an unrelated command follows, the group is treated as complete.
             history.append(&Tick {});
             assert_eq!(history.state.missing_commands(&account.commands), []);
         }

@@ -1,10 +1,11 @@
-//! How the exchange is administered. No I/O.
+//! The exchange's administrative commands, from both sequencers and operators. This crate does no I/O.
 //!
 //! | file | job |
 //! |---|---|
-//! | `agenda`, `calendar_steps` | what the leading sequencer stamps: the configuration's entries, and the trading calendar |
-//! | `defined` | what the log defines, so that a new leader can continue |
-//! | `commands`, `actions` | operators' commands from what they type; the same in words |
+//! | `agenda`, `calendar_steps` | commands that the leader issues: configuration entries and calendar steps |
+//! | `defined` | tracks the definitions in the log, so that a new leader can resume |
+//! | `commands` | builds operator commands from user input |
+//! | `actions` | describes operator actions in plain language |
 
 #![forbid(unsafe_code)]
 

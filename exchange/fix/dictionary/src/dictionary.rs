@@ -32,10 +32,10 @@ fn is_msg_type(text: &[u8]) -> bool {
     }
 }
 
-/// The one group in the header: the hops of a forwarded message.
+/// NoHops(627), the only repeating group in the standard header.
 const HOPS: Group = Group { count: 627, first: 628, others: &[629, 630], groups: &[] };
 
-/// The fields that every header must have, after the first three.
+/// The required header fields besides BeginString, BodyLength and MsgType.
 const REQUIRED_HEADER: [u32; 4] =
     [tags::SENDER_COMP_ID, tags::TARGET_COMP_ID, tags::MSG_SEQ_NUM, tags::SENDING_TIME];
 
@@ -72,7 +72,7 @@ pub struct MessageRule {
     pub msg_type: &'static str,
     /// Required fields.
     pub required: &'static [u32],
-    /// Optional fields that are used.
+    /// Optional fields that the exchange uses.
     pub optional: &'static [u32],
     /// Optional fields of the standard that are accepted and ignored.
     pub ignored: &'static [&'static [u32]],
@@ -133,9 +133,9 @@ pub struct Dictionary {
     /// The highest SessionRejectReason(373) that this version defines. For higher codes, a Reject omits the
     /// field and gives the reason only in its text.
     pub last_reject_reason: u64,
-    /// The message types that are received.
+    /// The rules for inbound message types.
     pub heard: &'static [MessageRule],
-    /// The types of the application messages that are sent.
+    /// The rules for outbound application message types.
     pub said: &'static [MessageRule],
 }
 

@@ -1,4 +1,5 @@
-//! Errors of fields, as a session reject reports them: SessionRejectReason(373), RefTagID(371), Text(58).
+//! Field validation errors, as a session-level Reject reports them in SessionRejectReason(373), RefTagID(371)
+//! and Text(58).
 
 use crate::tags;
 use std::fmt;
@@ -7,7 +8,7 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum RejectReason {
-    /// 0: not a tag number, or not one of this version.
+    /// 0: the tag is not a number, or is not defined in this FIX version.
     InvalidTag = 0,
     /// 1: a required field is missing.
     RequiredTagMissing = 1,
@@ -29,7 +30,7 @@ pub enum RejectReason {
     InvalidMsgType = 11,
     /// 13: a field outside of repeating groups appears twice.
     TagRepeated = 13,
-    /// 14: a header field stands after a body field, or a body field after the trailer.
+    /// 14: a header field follows a body field, or a body field follows the trailer.
     TagOutOfOrder = 14,
     /// 15: the fields of a repeating group are out of order.
     GroupOutOfOrder = 15,
@@ -104,8 +105,8 @@ impl fmt::Debug for Excerpt {
     }
 }
 
-/// The error of one field. A session reject has `tag` in RefTagID(371), `reason` in SessionRejectReason(373),
-/// and the displayed error in Text(58).
+/// A field validation error. A session-level Reject carries `tag` in RefTagID(371), `reason` in
+/// SessionRejectReason(373), and the `Display` text in Text(58).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FieldError {
     /// What is wrong with the field.

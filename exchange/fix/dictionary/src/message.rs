@@ -94,14 +94,14 @@ impl FieldTable {
         self.index = TagIndex::default();
     }
 
-    /// Frees memory beyond this many bytes.
+    /// Clears the table and shrinks its capacity to at most `bytes`.
     #[doc(hidden)]
     pub fn shrink_to(&mut self, bytes: usize) {
         self.clear();
         self.fields.shrink_to(bytes / size_of::<Field>());
     }
 
-    /// The message that was parsed last; `bytes` must be the same.
+    /// Returns the most recently parsed message again. `bytes` must be the bytes that were parsed.
     #[doc(hidden)]
     pub fn view<'a>(&'a self, bytes: &'a [u8]) -> Message<'a> {
         Message { bytes, fields: &self.fields, index: &self.index }
@@ -178,7 +178,7 @@ impl<'a> Message<'a> {
         self.fields.iter().map(move |f| (f.tag, &bytes[f.value_at as usize..f.end as usize]))
     }
 
-    /// The field with this index, header and trailer counted, as (tag, value).
+    /// The (tag, value) of the field at index `at`, counting header and trailer fields too.
     pub(crate) fn field(&self, at: usize) -> Option<(u32, &'a [u8])> {
         let field = self.fields.get(at)?;
         Some((field.tag, &self.bytes[field.value_at as usize..field.end as usize]))
@@ -267,7 +267,8 @@ impl<'a> Message<'a> {
         timestamp::parse(value).ok_or_else(|| FieldError::wrong(RejectReason::IncorrectFormat, tag, value))
     }
 
-    /// A UTCDateOnly or LocalMktDate (`YYYYMMDD`), as its first instant in UTC since the Unix epoch.
+    /// Reads a required UTCDateOnly or LocalMktDate field (`YYYYMMDD`) as midnight UTC, in nanoseconds since
+    /// the Unix epoch.
     pub fn date(&self, tag: u32) -> Result<Nanos, FieldError> {
         let value = self.required(tag)?;
         timestamp::parse_date(value)

@@ -7,7 +7,7 @@ macro_rules! tags {
             pub const $name: u32 = $tag;
         )*
 
-        /// The name of a field in the standard, for the tags of this module.
+        /// The FIX name of a field, or `None` if this module does not define the tag.
         pub fn name(tag: u32) -> Option<&'static str> {
             match tag {
                 $($tag => Some($word),)*
@@ -276,7 +276,7 @@ pub mod msg_type {
                 pub const $name: &str = $value;
             )*
 
-            /// The name of a message type in the standard, for the types of this module.
+            /// The FIX name of a message type, or `None` if this module does not define it.
             pub fn name(msg_type: &str) -> Option<&'static str> {
                 match msg_type {
                     $($value => Some($word),)*
@@ -335,7 +335,7 @@ pub mod msg_type {
     }
 }
 
-/// Whether the field belongs to the standard header of any version (volume 1).
+/// Whether the field belongs to the standard header in any supported version (FIX specification, volume 1).
 pub const fn is_header(tag: u32) -> bool {
     matches!(
         tag,

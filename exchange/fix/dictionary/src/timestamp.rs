@@ -7,7 +7,7 @@ use wire::calendar::Date;
 
 const NANOS_PER_SECOND: u64 = 1_000_000_000;
 const SECONDS_PER_DAY: u64 = 86_400;
-/// Bytes of a timestamp with milliseconds.
+/// The length of a UTCTimestamp with millisecond precision.
 pub const MILLIS_LEN: usize = 21;
 
 /// Appends `at` (since the Unix epoch) with milliseconds, rounded down.

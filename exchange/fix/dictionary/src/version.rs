@@ -13,7 +13,8 @@ pub enum Version {
 }
 
 impl Version {
-    /// The BeginString (8) of any version of the standard, supported or not. FIX 5.0 and later have `FIXT.1.1`.
+    /// Returns `text` as a static string if it is the BeginString(8) of a standard FIX version, even an
+    /// unsupported one. FIX 5.0 and later use `FIXT.1.1`.
     pub fn standard_begin_string(text: &[u8]) -> Option<&'static str> {
         ["FIX.4.0", "FIX.4.1", "FIX.4.2", "FIX.4.3", "FIX.4.4", "FIXT.1.1"]
             .into_iter()
@@ -36,7 +37,7 @@ impl Version {
         Version::ALL.into_iter().find(|version| version.begin_string().as_bytes() == begin_string)
     }
 
-    /// The rules for its messages and fields.
+    /// The data dictionary for this version.
     pub fn dictionary(self) -> &'static Dictionary {
         match self {
             Version::Fix42 => &FIX42,
@@ -44,7 +45,7 @@ impl Version {
         }
     }
 
-    /// The rules for its requests of market data, which a session for orders does not support.
+    /// This version's dictionary for market data requests, which order entry sessions do not support.
     pub fn market_data_dictionary(self) -> &'static Dictionary {
         match self {
             Version::Fix42 => &FIX42_MARKET_DATA,

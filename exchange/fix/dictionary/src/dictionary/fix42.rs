@@ -1,4 +1,4 @@
-//! The dictionary of FIX 4.2: administrative messages, requests of clients, and answers of the exchange.
+//! The FIX 4.2 dictionary: session messages, client requests and the exchange's responses.
 
 use super::format::by_tag;
 use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};

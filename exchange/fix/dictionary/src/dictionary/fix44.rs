@@ -1,4 +1,4 @@
-//! The dictionary of FIX 4.4: administrative messages, requests of clients, and answers of the exchange.
+//! The FIX 4.4 dictionary: session messages, client requests and the exchange's responses.
 
 use super::format::by_tag;
 use super::{Dictionary, Format, Group, MessageRule, ledger, quotes};
@@ -106,8 +106,8 @@ pub static FIX44: Dictionary = Dictionary {
         MessageRule {
             msg_type: "q",
             required: &[11, 530, 60],
-            // The standard has no Account(1) here. It limits a mass cancel to one account, as OrderID(37)
-            // does to one order.
+            // Account(1) is an extension to the standard, which restricts a mass cancel to one account.
+            // OrderID(37) restricts it to one order.
             optional: &[55, 54, 1, 37, 5029, 5041, 5042],
             ignored: &[&[58, 336, 526, 625], ENCODED_TEXT, INSTRUMENT, UNDERLYING],
             groups: &[SECURITY_IDS, EVENTS, UNDERLYING_IDS, UNDERLYING_STIPULATIONS],

@@ -14,7 +14,7 @@ pub enum Format {
     Char,
     /// `Y` or `N`.
     Bool,
-    /// Digits, optionally with a minus before them.
+    /// An integer with an optional minus sign.
     Int,
     /// Digits: a sequence number, a length or a count.
     Count,
@@ -28,7 +28,7 @@ pub enum Format {
     OneOf(&'static str),
     /// Several of these characters, separated by spaces.
     SomeOf(&'static str),
-    /// One of these words, which are separated by spaces here.
+    /// One of the words in this space-separated list.
     WordOf(&'static str),
 }
 

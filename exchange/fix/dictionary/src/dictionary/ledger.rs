@@ -60,7 +60,7 @@ pub(super) const TRANSFER_LEGS: MessageRule = MessageRule {
     )
 };
 
-/// Operations on the ledger, encoded as in the log.
+/// A batch of ledger operations, carried in RawData(96) in the log's binary encoding.
 pub(super) const LEDGER_BATCH: MessageRule = MessageRule {
     ignored: &[&[tags::TRANSACT_TIME]],
     ..MessageRule::plain(

@@ -1,4 +1,5 @@
-//! The exchange's messages, for the nodes that execute nothing: who may send them, the rules that they need, and their text.
+//! Describes the exchange's messages to nodes that handle them without executing them: who may send each
+//! command, which rules version it needs, and how to print it.
 
 #![forbid(unsafe_code)]
 
@@ -15,7 +16,7 @@ use wire::batch::Operations;
 use wire::quotes::QuoteEntry;
 use wire::{AnyCommand, AttachmentKind, Command, Event, ExtraCommand, Frame, FrameError, Rules};
 
-/// The newest rules that this build knows.
+/// The newest rules version that this build supports.
 pub const KNOWN_RULES: Rules = Rules(8);
 
 /// The schema of the exchange.
@@ -73,10 +74,10 @@ impl Schema for ExchangeSchema {
     }
 }
 
-/// The first rules under which engines execute all of it.
+/// The lowest rules version under which engines execute this command in full, including its attachments.
 ///
 /// # Errors
-/// As [`AdminCommand::command`].
+/// The command cannot be decoded; see [`AdminCommand::command`].
 pub fn rules_of(encoded: &AdminCommand) -> Result<Rules, FrameError> {
     let since = match encoded.any_command()? {
         AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),

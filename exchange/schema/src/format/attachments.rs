@@ -1,4 +1,4 @@
-//! The attachments of commands and events as text.
+//! Formats the attachments of commands and events.
 
 use super::Utc;
 use std::fmt;
@@ -7,7 +7,7 @@ use wire::auction::{Call, Corridor, PriceControls};
 use wire::text::Printable;
 use wire::{AttachmentKind, Attachments, ClOrdId};
 
-/// Each attachment after a semicolon.
+/// Writes all attachments, each preceded by a semicolon.
 pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
     if let Some(Amount(amount)) = attached.value() {
         write!(f, "; for the amount {amount}")?;
@@ -61,7 +61,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     super::batches::attachments(f, attached)
 }
 
-/// Each string after its key.
+/// Writes each attached long string together with the short id that stands in for it.
 pub(super) fn strings(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
     attached.strings().try_for_each(|string| {
         write!(f, "; {} is {string:?}", ClOrdId::key_of(string.as_bytes()).unwrap_or_default())

@@ -1,4 +1,4 @@
-//! Ledger batches as text: their operations, and the ledger's attachments of commands and events.
+//! Formats the operations of ledger batches, and the ledger's attachments to commands and events.
 
 use super::tables::{account_status, hold_action, transfer_mode};
 use super::{FormatWith, Utc};
@@ -12,7 +12,7 @@ use wire::extension::LedgerIdCheck;
 use wire::terms::AmountRule;
 use wire::{AttachmentKind, Attachments, Money};
 
-/// Each of the ledger's attachments after a semicolon.
+/// Writes the ledger's attachments, each preceded by a semicolon.
 pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
     if let Some(NamedAccount { name }) = attached.value() {
         write!(f, "; account {name:?}")?;
@@ -72,7 +72,7 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     Ok(())
 }
 
-/// The attachments that an operation and its events share.
+/// Writes the attachments that can appear on both an operation and its events.
 fn details(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
     if let Some(ValueDate { at }) = attached.value() {
         write!(f, "; value date {}", Utc(at))?;
@@ -202,7 +202,7 @@ fn link(LinkState { history, event, repair }: LinkState) -> impl Display {
     })
 }
 
-/// What the gateway's index says of a request's id.
+/// Writes the result of the gateway's duplicate check for a request's id.
 pub(super) fn id_check(f: &mut fmt::Formatter<'_>, check: LedgerIdCheck) -> fmt::Result {
     match check.first() {
         Some(first) => write!(f, ", first used by command {first}"),

@@ -1,4 +1,4 @@
-//! Commands as text.
+//! Formats commands as text.
 
 use super::tables::{
     account_status, hold_action, logout, overdraft, permission, phase, preposition, reject, side, trading,
@@ -13,7 +13,7 @@ use wire::{
     SessionId,
 };
 
-/// A command.
+/// Writes a base command, without its extension or attachments.
 pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt::Result {
     match *command {
         Command::EpochStart(_)
@@ -329,7 +329,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt:
     }
 }
 
-/// The extension of a command, at the end of its line.
+/// Writes a command's extension, which follows the command's own text.
 pub(super) fn extension(f: &mut fmt::Formatter<'_>, extension: CommandExtension<'_>) -> fmt::Result {
     match extension {
         CommandExtension::PossibleResend => f.write_str(", may have been sent before"),
@@ -351,12 +351,12 @@ pub(super) fn extension(f: &mut fmt::Formatter<'_>, extension: CommandExtension<
     }
 }
 
-/// The account of an operator's command. Number 0 stands for a name in the attachments.
+/// Describes the account in an operator command. Id 0 means that an attachment identifies it by name.
 fn account(number: AccountId) -> String {
     if number == AccountId(0) { "the named account".to_owned() } else { format!("account {number}") }
 }
 
-/// The number that the scope of a client's request refers to.
+/// Selects the instrument, account or session id that a client's mass request is scoped to.
 fn subject(scope: MassScope, session: SessionId, instrument: InstrumentId, account: AccountId) -> u32 {
     match scope {
         MassScope::Instrument => instrument.0,
@@ -365,7 +365,7 @@ fn subject(scope: MassScope, session: SessionId, instrument: InstrumentId, accou
     }
 }
 
-/// A command of any rules.
+/// Writes any command, including the `Extra` commands that later rules versions added.
 pub(super) fn any_command(f: &mut fmt::Formatter<'_>, any: &AnyCommand<'_>) -> fmt::Result {
     match any {
         AnyCommand::Base(base) => command(f, base),

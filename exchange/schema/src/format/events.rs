@@ -1,4 +1,4 @@
-//! Events as text.
+//! Formats events as text.
 
 use super::shared;
 use super::tables::{
@@ -11,7 +11,7 @@ use wire::event::ResponseTo;
 use wire::extension::{LastReport, OrderState};
 use wire::{ClOrdId, EventData, EventExtension, Nanos, NodeId, Seq};
 
-/// An event.
+/// Writes an event's body, without its extension or attachments.
 pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -> fmt::Result {
     match *happening {
         EventData::EpochStarted(body) => write!(f, "epoch started: sequencer {}", { body.sequencer }),
@@ -395,7 +395,7 @@ pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -
     }
 }
 
-/// The extension of an event, at the end of its line.
+/// Writes an event's extension, which follows the event's own text.
 pub(super) fn extension(f: &mut fmt::Formatter<'_>, extension: EventExtension<'_>) -> fmt::Result {
     match extension {
         EventExtension::PossibleResend => f.write_str(", to a request that came again"),

@@ -1,4 +1,4 @@
-//! API keys and acting for others as text.
+//! Formats the commands and attachments for API keys and for sessions that act on behalf of others.
 
 use super::{Utc, shared};
 use std::fmt;
@@ -41,7 +41,7 @@ fn trusted(f: &mut fmt::Formatter<'_>, token: TokenHash) -> fmt::Result {
     }
 }
 
-/// Each attachment after a semicolon.
+/// Writes the attachments about API keys and tokens, each preceded by a semicolon.
 pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
     if let Some(Agent(agent)) = attached.value() {
         write!(f, "; sent by session {agent}")?;

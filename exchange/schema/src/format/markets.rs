@@ -1,4 +1,4 @@
-//! Customers, and the terms of instruments that change, as text.
+//! Formats the operator commands and attachments for customers, proposals and instrument parameters.
 
 use super::{keys, shared};
 use std::fmt;
@@ -80,7 +80,7 @@ fn session_login(
     }
 }
 
-/// Each attachment after a semicolon.
+/// Writes the attachments about markets, customers and operator actions, each preceded by a semicolon.
 pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
     if let Some(BaseAsset(base @ CurrencyId(1..))) = attached.value() {
         write!(f, "; base asset {base}")?;

@@ -1,7 +1,7 @@
-//! Frames, commands and events as text, one line each, for `lockstep log dump` and the console.
+//! Formats frames, commands and events as one line of text each, for `lockstep log dump` and the console.
 //!
-//! Prices and quantities are shown in stored units, since the number of decimals is only known from the instrument's
-//! definition. Strings are in double quotes, with a backslash before a quote or backslash in them.
+//! Prices and quantities are shown as raw integers, because only the instrument's definition gives their
+//! decimals. Strings are double-quoted, with quotes and backslashes escaped.
 
 mod attachments;
 mod batches;
@@ -19,25 +19,25 @@ use std::fmt;
 use wire::batch::Action;
 use wire::{Command, Event, EventData, Frame};
 
-/// A command by itself, whether it is given or not.
+/// Formats a command without a frame header, so it also works for commands that are not sequenced yet.
 #[must_use]
 pub fn format_command(command: &Command<'_>) -> String {
     FormatWith(|f| commands::command(f, command)).to_string()
 }
 
-/// The same for a command of any rules.
+/// Like [`format_command`], but also accepts the `Extra` commands that later rules versions added.
 #[must_use]
 pub fn format_any_command(command: &wire::AnyCommand<'_>) -> String {
     FormatWith(|f| commands::any_command(f, command)).to_string()
 }
 
-/// The attachments of a command, to follow its text.
+/// Formats a command's attachments, for appending to the command's text.
 #[must_use]
 pub fn format_attachments(attached: wire::Attachments<'_>) -> String {
     FormatWith(|f| attachments::attachments(f, attached)).to_string()
 }
 
-/// Why the exchange has rejected a command.
+/// A short description of a reject reason.
 #[must_use]
 pub const fn format_rejection(reason: wire::event::RejectReason) -> &'static str {
     tables::reject(reason)
@@ -62,7 +62,8 @@ pub(crate) fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Resul
         });
     }
     match event.data() {
-        // A participant has caused it: its `act` is empty, and the attachments show the operation.
+        // A participant's ledger operation made this change, so there is no operator (`act`) to print. The
+        // attachments show the operation.
         Ok(EventData::AccountStatusChanged(body)) if Action::of_event(event.attachments()).is_some() => {
             write!(
                 f,
@@ -78,13 +79,13 @@ pub(crate) fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Resul
     attachments::attachments(f, event.attachments())
 }
 
-/// A frame's line, without the line's end.
+/// Formats a frame for a log dump, without a trailing newline.
 #[must_use]
 pub fn format_frame(frame: &[u8]) -> String {
     cluster::text::frame_line(&crate::ExchangeSchema, frame)
 }
 
-/// An event's line, without the line's end.
+/// Formats an event for a log dump, without a trailing newline.
 #[must_use]
 pub fn format_event(event: &[u8]) -> String {
     cluster::text::event_line(&crate::ExchangeSchema, event)

@@ -1,4 +1,4 @@
-//! Mass quotes and their attachments as text.
+//! Formats mass quotes and their attachments.
 
 use super::tables::reject;
 use std::fmt;
@@ -26,7 +26,7 @@ pub(super) fn command(f: &mut fmt::Formatter<'_>, quote: &MassQuote) -> fmt::Res
     f.write_str(if quote.resets_protection { ", resets the protection" } else { "" })
 }
 
-/// Each attachment after a semicolon.
+/// Writes the attachments about quotes, each preceded by a semicolon.
 pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>) -> fmt::Result {
     if let Some(QuoteId(entry)) = attached.value() {
         write!(f, "; quote {entry:?}")?;

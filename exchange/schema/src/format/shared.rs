@@ -1,4 +1,4 @@
-//! The parts that commands and events share: orders, instruments, limits, operators.
+//! Formats the parts that commands and events share: orders, instruments, limits and operators.
 
 use super::FormatWith;
 use super::tables::{algorithm, checks, phase, scope as scope_word, self_trade, side, status, time_in_force};
@@ -13,7 +13,7 @@ use wire::{
     ClOrdId, CurrencyCode, CurrencyId, InstrumentId, Money, Nanos, ParticipantId, Price, Qty, SessionId,
 };
 
-/// The terms of an order, without the absent ones.
+/// Formats an order's terms, omitting optional ones that are not set.
 pub(super) fn terms(terms: Terms) -> impl Display {
     FormatWith(move |f| {
         let (price, stop) = ({ terms.price }, { terms.stop_price });
@@ -82,7 +82,7 @@ pub(super) fn trade(trade: TradeSide) -> impl Display {
     })
 }
 
-/// Which session gets copies of which reports, or no longer gets them.
+/// Formats the start or end of a session's drop copy subscription.
 pub(super) fn drop_copy(
     session: SessionId,
     copies: DropCopy,
@@ -98,7 +98,7 @@ pub(super) fn drop_copy(
     })
 }
 
-/// The terms of an instrument, without the absent ones.
+/// Formats an instrument's terms, omitting optional ones that are not set.
 pub(super) fn instrument(terms: InstrumentTerms) -> impl Display {
     FormatWith(move |f| {
         write!(
@@ -135,7 +135,7 @@ pub(super) fn instrument(terms: InstrumentTerms) -> impl Display {
     })
 }
 
-/// An instrument by its number, or all of them.
+/// Formats an instrument id, or "all instruments" for the wildcard.
 pub(super) fn instrument_or_all(instrument: InstrumentId) -> impl Display {
     FormatWith(move |f| match instrument {
         InstrumentId::ALL => f.write_str("all instruments"),
@@ -172,7 +172,7 @@ pub(super) fn currency(currency: CurrencyId, code: CurrencyCode, decimals: u8) -
     FormatWith(move |f| write!(f, "{currency} {code:?}, {decimals} decimals"))
 }
 
-/// The limits that are set.
+/// Formats the risk limits that are set, or "none".
 pub(super) fn limits(limits: RiskLimits) -> impl Display {
     FormatWith(move |f| {
         let mut none = true;
@@ -200,7 +200,7 @@ pub(super) fn scope(scope: MassScope, subject: u32) -> impl Display {
     })
 }
 
-/// The client's identifier of a request, if it has one.
+/// Writes the client's request id, unless it is empty.
 pub(super) fn request(f: &mut fmt::Formatter<'_>, request: ClOrdId) -> fmt::Result {
     if request.is_empty() { Ok(()) } else { write!(f, ", as {request:?}") }
 }

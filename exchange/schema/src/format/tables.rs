@@ -1,4 +1,4 @@
-//! The words for the values of enumerations.
+//! Display strings for enum values.
 
 use wire::command::{
     AccountStatus, Algorithm, Checks, HoldAction, LogoutReason, MassScope, Overdraft, Permission, Phase,
@@ -180,7 +180,7 @@ pub(super) const fn transfer(transfer: Transfer) -> &'static str {
     }
 }
 
-/// The preposition before the account.
+/// The preposition for "deposit into" or "withdrawal from" an account.
 pub(super) const fn preposition(transfer: Transfer) -> &'static str {
     match transfer {
         Transfer::Deposit => "into",

@@ -1,4 +1,4 @@
-//! The arguments of every node's binary, what it does before its first duty cycle, and how it ends.
+//! The command-line arguments, startup sequence and exit statuses that all node binaries share.
 
 use crate::metrics::Metrics;
 use crate::{
@@ -27,7 +27,7 @@ pub struct NodeArgs {
     pub with_parent: bool,
 }
 
-/// The answer of a role's binary to `--version`, after its name.
+/// The string that a role's binary prints after its name for `--version`.
 #[must_use]
 #[cfg(feature = "exchange")]
 pub fn version() -> &'static str {
@@ -51,18 +51,19 @@ pub fn program_name() -> &'static str {
 pub struct Started {
     /// The cluster's configuration.
     pub description: Configuration,
-    /// This node's entry in it.
+    /// This node's entry in the configuration.
     pub node: NodeEntry,
     /// The process's clock.
     pub clock: Clock,
-    /// The request to stop.
+    /// Signals that the node should shut down.
     pub shutdown: Shutdown,
-    /// The metrics that it serves.
+    /// The metrics that the node serves.
     pub metrics: Metrics,
 }
 
 impl Started {
-    /// Joins the control group, in which the node also compares its clock with those of other hosts, and probes the links to them.
+    /// Joins the control group. The node also uses the group to compare its clock with those of other hosts
+    /// and to probe the links to them.
     ///
     /// # Errors
     /// A socket cannot be opened.
@@ -74,27 +75,30 @@ impl Started {
             .with_probes(configuration, node))
     }
 
-    /// Tells this process from every other one that runs as the same node, before, after or beside it.
+    /// Generates a token that distinguishes this process from any earlier, later or concurrent process that
+    /// runs as the same node.
     #[must_use]
     pub fn token(&self) -> u64 {
         self.clock.now().0 ^ (u64::from(std::process::id()) << 40)
     }
 }
 
-/// Has the kernel send SIGTERM to this process when the one that started it ends, however it ends.
+/// Asks the kernel to send SIGTERM to this process when its parent exits for any reason.
 ///
 /// # Errors
-/// The kernel refuses.
+/// The kernel rejects the request.
 pub fn end_with_parent() -> anyhow::Result<()> {
     rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::TERM))
         .context("cannot ask the kernel for a signal at the parent's end")
 }
 
-/// Sets up a process that runs until it is stopped, and returns the request to stop it. Logging never blocks it, and SIGHUP does not
-/// end it: operators and log rotation send that to make a process read its files again.
+/// Sets up a long-running process and returns its shutdown flag.
+///
+/// Logging becomes non-blocking. SIGHUP no longer terminates the process, because operators and log rotation
+/// send it to request a reload of files.
 ///
 /// # Errors
-/// The system installs no signal handler, or starts no thread.
+/// A signal handler cannot be installed, or a thread cannot be started.
 pub fn become_service() -> anyhow::Result<Shutdown> {
     ::memory::fit_allocator_to_address_space();
     logs::stop_blocking().context("cannot start the thread that writes the log")?;
@@ -103,7 +107,7 @@ pub fn become_service() -> anyhow::Result<Shutdown> {
         .context("cannot listen for signals")
 }
 
-/// [`start_for`] the exchange.
+/// Calls [`start_for`] with the exchange's schema.
 #[cfg(feature = "exchange")]
 pub fn start(args: &NodeArgs, role: Role) -> anyhow::Result<Started> {
     start_for(&exchange_schema::ExchangeSchema, args, role)
@@ -134,10 +138,11 @@ pub fn start_for(
     prepare(configuration, node, clock, shutdown)
 }
 
-/// Starts the clock of a process with these nodes, and what follows changes of clock and addresses.
+/// Does the once-per-process setup for hosting `nodes` and returns the process clock. This starts host name
+/// resolution and discovery, and, if all nodes are followers, the thread that watches for clock steps.
 ///
 /// # Errors
-/// The name of one of these nodes has no address, or the system starts no thread.
+/// The host name of one of the nodes does not resolve, or a thread cannot be started.
 pub fn start_process(configuration: &Configuration, nodes: &[&NodeEntry]) -> anyhow::Result<Clock> {
     configuration.follow_names(nodes)?;
     configuration.serve_discovery(nodes);
@@ -148,10 +153,11 @@ pub fn start_process(configuration: &Configuration, nodes: &[&NodeEntry]) -> any
     Ok(clock)
 }
 
-/// Sets up the data directory and the metrics of a node that this thread starts ([`health::current`]).
+/// Sets up a node's data directory and metrics. Call this on the thread that starts the node, since the
+/// metrics use [`health::current`].
 ///
 /// # Errors
-/// The directory cannot be written, or the address of the metrics cannot be used.
+/// The directory is not writable, or the metrics address cannot be bound.
 pub fn prepare(
     configuration: Configuration,
     node: NodeEntry,
@@ -178,19 +184,20 @@ pub fn prepare(
     Ok(Started { description: configuration, node, clock, shutdown, metrics })
 }
 
-/// The exit status of a process that cannot run with its configuration (`EX_CONFIG` of sysexits.h). It would
-/// end like this until an operator changes the configuration, so a service manager need not start it again.
+/// The exit status for an unusable configuration (`EX_CONFIG` in sysexits.h). A service manager need not
+/// restart the process, which would fail the same way until an operator changes the configuration.
 pub const EXIT_MISCONFIGURED: u8 = 78;
-/// The exit status of a process that wants to be started again (`EX_TEMPFAIL`).
+/// The exit status with which a process asks its service manager for a restart (`EX_TEMPFAIL`).
 const EXIT_RESTART: u8 = 75;
 
-/// Why a node cannot run with a configuration that is valid in itself but contradicts the rest of the
-/// cluster, with the remedy.
+/// The error for a configuration that is valid by itself but conflicts with the rest of the cluster. The
+/// message includes the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct ConfigurationConflict(pub String);
 
-/// The exit status of a binary. An error is logged in one line with all its causes.
+/// Cleans up before a binary exits and converts its result to an exit status. An error is logged on one line
+/// with all its causes.
 #[must_use]
 pub fn exit(result: anyhow::Result<()>) -> ExitCode {
     bus::shared_memory::close();
@@ -206,7 +213,8 @@ pub fn exit(result: anyhow::Result<()>) -> ExitCode {
     code
 }
 
-/// As [`exit`], for a command that a person has typed: the error is its last line, without what a log puts before it.
+/// Like [`exit`], but for interactive commands: the error is printed as the last line, without the log
+/// prefix.
 #[must_use]
 pub fn exit_command(result: anyhow::Result<()>) -> ExitCode {
     let error = match result {
@@ -215,12 +223,12 @@ pub fn exit_command(result: anyhow::Result<()>) -> ExitCode {
     };
     bus::shared_memory::close();
     crate::log_queue::flush();
-    // The status says that it has failed, also if this cannot be written.
+    // If stderr cannot be written, the exit status still reports the failure.
     let _ = writeln!(std::io::stderr(), "error: {error:#}");
     ExitCode::from(exit_code(&error))
 }
 
-/// The exit status of a process that ends with this error.
+/// Maps a fatal error to the exit status of the process.
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> u8 {
     let is_refusal = |cause: &(dyn std::error::Error + 'static)| {

@@ -1,7 +1,8 @@
-//! The clock of a process, and what the process does when the system's clock is stepped.
+//! The process clock, and how a process handles steps of the system clock.
 //!
-//! Timers and times of day come from one monotonic clock, which cannot follow a step. Sequencers add confirmed steps to their
-//! stamps. After a large one a process ends, and its service manager starts it again.
+//! Timers and wall-clock times both come from one monotonic clock, which does not follow a step. Sequencers
+//! instead add confirmed steps to their timestamps. After a large step the process exits, and its service
+//! manager restarts it with the new time.
 
 use cluster::ClockOffset;
 use std::fmt::Debug;
@@ -10,17 +11,18 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use wire::Nanos;
 
-/// A process ends once its clock is wrong by more than this. A leap second is far below, and the limits of FIX (120 s) and of
-/// operators' instructions (60 s) are far above.
+/// A process restarts once its clock is off by more than this. The value is well above a leap second, and
+/// well below the clock skew allowed for FIX messages (120 s) and operator instructions (60 s).
 pub const RESTART_AFTER_STEP: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// How often a process that cannot ask other hosts compares its clock with the system's.
+/// How often to check for a system clock step in a process that cannot compare clocks with other hosts.
 const STEP_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 static IS_RESTARTING: AtomicBool = AtomicBool::new(false);
 
-/// The one clock of a process: nanoseconds since the Unix epoch, which never go back while the process runs.
+/// The process's single time source, in nanoseconds since the Unix epoch. It is monotonic while the process
+/// runs.
 ///
-/// A duty cycle reads it once and passes the reading to the cores.
+/// A duty cycle reads the clock once and passes that time to the node's state machines (its cores).
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
     started: Instant,
@@ -28,11 +30,12 @@ pub struct Clock {
 }
 
 impl Clock {
-    /// A clock set by the system's clock at this moment.
+    /// Creates a clock that starts at the current system time.
     #[must_use]
     #[expect(clippy::disallowed_methods, reason = "this is the edge where the clock is read")]
     pub fn start() -> Self {
-        // The thread may be suspended between two readings, which would look like a step: the quickest attempt counts.
+        // If the thread is preempted between reading the two clocks, the delay would look like a clock step.
+        // Sample three times and keep the fastest sample.
         let attempt = || {
             let started = Instant::now();
             let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -57,11 +60,12 @@ impl Clock {
         )
     }
 
-    /// Restarts the process after a large step of the system's clock, without a confirmation. For processes that write no time into
-    /// the log, and do not receive the control group.
+    /// Starts a thread that restarts the process after a large step of the system clock, without waiting for
+    /// other hosts to confirm the step. This is for processes that write no timestamps to the log and do not
+    /// listen to the control group.
     ///
     /// # Errors
-    /// The system starts no thread.
+    /// The thread cannot be started.
     pub fn restart_after_step(self) -> io::Result<()> {
         let watch = move || {
             while self.step().size() <= RESTART_AFTER_STEP {
@@ -73,12 +77,13 @@ impl Clock {
     }
 }
 
-/// The system's clock as a node uses it. The simulator has another one.
+/// A node's interface to the system clock. The simulator provides its own implementation.
 pub trait SystemClock: Debug {
-    /// By how much it is ahead of the process's clock: the sum of its steps since the process began.
+    /// How far the system clock is ahead of the process clock, which is the sum of all steps since the
+    /// process started.
     fn step(&self) -> ClockOffset;
 
-    /// Ends the process in an orderly way, so that the next one begins with the system's time.
+    /// Shuts the process down gracefully, so that the restarted process picks up the system time.
     fn restart_process(&self);
 }
 
@@ -100,13 +105,13 @@ impl SystemClock for Clock {
     }
 }
 
-/// Whether the process ends because the system's clock was stepped.
+/// Whether the process is exiting because the system clock was stepped.
 #[must_use]
 pub fn is_restarting() -> bool {
     IS_RESTARTING.load(Ordering::Acquire)
 }
 
-/// How long the threads of this process have run.
+/// The CPU time used by all threads of this process.
 pub(crate) fn cpu_time() -> Nanos {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
     Nanos(time.tv_sec.unsigned_abs() * Nanos::SECOND.0 + time.tv_nsec.unsigned_abs())

@@ -7,13 +7,14 @@ use cluster::clocks::CLOCK_TOLERANCE;
 use cluster::{ClockOffset, HostClocks, Role};
 use wire::Nanos;
 
-/// A gateway is not ready if its clock is wrong by more than this: it refuses Logons from twice as much on.
+/// A gateway reports itself as not ready if its clock is off by more than this. At twice this skew it would
+/// start to reject Logons.
 const GATEWAY_TOLERANCE: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 /// What is wrong with a clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ClockFault {
-    /// The loggers' hosts agree on no time, and none is confirmed.
+    /// No majority of the loggers' hosts agrees on the time, and this node's time is unconfirmed.
     NoMajority,
     /// The system's clock differs from the majority's time.
     Differs,
@@ -21,13 +22,13 @@ enum ClockFault {
     Stepped,
 }
 
-/// The loggers' clocks, and this host's.
+/// Tracks this host's clock against the clocks of the loggers' hosts.
 #[derive(Debug)]
 pub(crate) struct ClockMonitor {
     pub(crate) clocks: HostClocks,
     system: Box<dyn SystemClock + Send>,
     role: Role,
-    /// The last reported fault, and whether it keeps the node from its work.
+    /// The last reported fault, and whether it prevents the node from working.
     reported: (Option<ClockFault>, bool),
 }
 
@@ -44,12 +45,13 @@ impl ClockMonitor {
         Self { clocks, system, role: node.role, reported: (None, false) }
     }
 
-    /// The system's clock.
+    /// Converts `now` from the process clock to the system clock.
     pub(crate) fn system_time(&self, now: Nanos) -> Nanos {
         self.system.step().add_to(now)
     }
 
-    /// Decides again after new readings.
+    /// Re-evaluates the clocks after new readings. Reports any change in the fault, and restarts the process
+    /// after a large confirmed step.
     pub(crate) fn update(&mut self, now: Nanos, health: Option<&Health>) {
         self.clocks.update(now, self.system.step());
         let clocks = &self.clocks;

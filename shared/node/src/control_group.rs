@@ -1,9 +1,9 @@
 //! The control group: the multicast group in which nodes agree on who leads.
 //!
-//! Every node sends heartbeats there, and reading each of them at once would wake every other node for a
-//! message that it hardly needs. So a node reads the group at the interval of the leader's heartbeats, as
-//! long as these arrive. Once some are missing, it reads every message at once: what is sent then decides how
-//! soon another sequencer leads.
+//! Every node sends heartbeats to the group. If each one were read on arrival, it would wake every other node
+//! for a message of little interest. So while the leading sequencer's heartbeats arrive, a node polls the
+//! group only once per heartbeat interval. After several are missed, the node wakes for every message,
+//! because the latency of those messages determines how quickly the failover completes.
 
 use crate::MulticastSender;
 use crate::clock::SystemClock;
@@ -22,12 +22,12 @@ use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use wire::{Epoch, Incarnation, Nanos, NodeId};
 
-/// The most batches of datagrams that are read in one cycle.
+/// The maximum number of datagram batches read in one duty cycle.
 const MAX_BATCHES_PER_CYCLE: usize = 4;
-/// The most peers of another protocol version that are logged.
+/// The maximum number of peers for which an incompatible protocol version is logged.
 const MAX_LOGGED_PEERS: usize = 64;
-/// Heartbeats of the leader that are missed before every message is read at once. Supervisors wait for more
-/// before they act.
+/// After this many missed leader heartbeats, the node wakes for every control message. Supervisors wait
+/// longer than this before they start a failover.
 const MAX_MISSED_HEARTBEATS: u64 = 3;
 
 /// A node's connection to the control group.
@@ -37,34 +37,34 @@ pub struct ControlGroup<S = DatagramSocket> {
     node: NodeId,
     receiver: S,
     sender: MulticastSender<S>,
-    /// Datagrams that are no message of this cluster.
+    /// The number of datagrams that were not valid messages of this cluster.
     unusable: u64,
-    /// Peers of another protocol version that were logged.
+    /// Peers already logged as using another protocol version, so that each is logged only once.
     incompatible_peers: BTreeSet<SocketAddr>,
     schedule: ReadSchedule,
     /// The last heartbeat that this node sent.
     own_heartbeat: Option<NodeHeartbeat>,
-    /// The last epoch that was granted, and the incarnation of this logger that votes in it.
+    /// The latest granted epoch, and the incarnation of this node that is a voting logger in it, if any.
     granted: Option<(Epoch, Option<Incarnation>)>,
-    /// The last heartbeat of another process that runs as this node, and its address.
+    /// The source address and latest heartbeat of another process that uses this node's id.
     duplicate: Option<(SocketAddr, NodeHeartbeat)>,
-    /// The health of this process, if the process is this node alone.
+    /// The health record to update. `None` for a simulated node.
     health: Option<&'static Health>,
-    /// `None`: the node's clock is taken to be right.
+    /// Compares clocks with other hosts. If `None`, the node's clock is assumed to be correct.
     clock: Option<Box<ClockMonitor>>,
-    /// `None`: this node sends no probes.
+    /// Probes the links to other hosts. `None` if this node does not probe.
     links: Option<Box<LinkMonitor>>,
     standstill: Standstill,
 }
 
-/// When the group is read.
+/// Decides when to poll the control group.
 #[derive(Clone, Copy, Debug, Default)]
 struct ReadSchedule {
     /// Time between two heartbeats of the leader.
     interval: Nanos,
     /// When the last heartbeat of a leader with an open epoch arrived.
     leader_heard_at: Option<Nanos>,
-    /// Whether this node has sent such a heartbeat itself since the last cycle.
+    /// Whether this node itself has sent a leader heartbeat since the last cycle.
     is_leader: bool,
     /// When the group was read last.
     read_at: Nanos,
@@ -75,7 +75,7 @@ impl ReadSchedule {
         self.read_at.next_period(self.interval)
     }
 
-    /// Whether the heartbeats of the leader arrive.
+    /// Whether a leader heartbeat has arrived recently.
     fn has_leader(&self, now: Nanos) -> bool {
         self.leader_heard_at.is_some_and(|at| now.since(at).0 < MAX_MISSED_HEARTBEATS * self.interval.0)
     }
@@ -87,7 +87,7 @@ fn is_leader_heartbeat(message: &Message) -> bool {
 }
 
 impl<S: Socket> ControlGroup<S> {
-    /// Connects this node. A leader sends a heartbeat every `interval`.
+    /// Creates a node's connection to the group. `interval` is the leader's heartbeat interval.
     pub fn new(cluster: u64, node: NodeId, receiver: S, sender: MulticastSender<S>, interval: Nanos) -> Self {
         let schedule = ReadSchedule { interval, ..ReadSchedule::default() };
         Self {
@@ -108,7 +108,7 @@ impl<S: Socket> ControlGroup<S> {
         }
     }
 
-    /// Compares the clock of this node with those of the loggers' hosts.
+    /// Enables comparing this node's clock with those of the loggers' hosts.
     #[must_use]
     pub fn with_clock(
         self,
@@ -119,44 +119,47 @@ impl<S: Socket> ControlGroup<S> {
         Self { clock: Some(Box::new(ClockMonitor::new(configuration, node, Box::new(system)))), ..self }
     }
 
-    /// Probes the links to the other hosts, if that falls to this node.
+    /// Enables probing the links to other hosts, if this node is its host's designated prober.
     #[must_use]
     pub fn with_probes(self, configuration: &Configuration, node: &NodeEntry) -> Self {
         Self { links: LinkMonitor::of(configuration, node).map(Box::new), ..self }
     }
 
-    /// Which hosts' long datagrams do not arrive here, in words for the operator.
+    /// An operator-facing message that names the hosts whose large datagrams do not reach this one, if any.
     #[must_use]
     pub fn link_problem(&self) -> Option<&str> {
         self.links.as_ref()?.problem.as_deref()
     }
 
-    /// Whether a majority of the loggers' hosts has confirmed the time of [`ControlGroup::adopted_step`].
+    /// Whether a majority of the loggers' hosts has confirmed this node's time, which is the process clock
+    /// plus [`ControlGroup::adopted_step`].
     #[must_use]
     pub fn is_clock_confirmed(&self) -> bool {
         self.clock.as_ref().is_none_or(|monitor| monitor.clocks.is_confirmed())
     }
 
-    /// What to add to the process's clock for a time stamp.
+    /// The offset to add to the process clock when taking a timestamp.
     #[must_use]
     pub fn adopted_step(&self) -> ClockOffset {
         self.clock.as_ref().map_or(ClockOffset(0), |monitor| monitor.clocks.adopted())
     }
 
-    /// What to add to the process's clock for the best known time, also if this host's clock is wrong.
+    /// The offset to add to the process clock for the best estimate of the true time. If this host's clock is
+    /// unconfirmed, it follows the majority of the loggers' hosts.
     #[must_use]
     pub fn cluster_time(&self) -> ClockOffset {
         let majority = self.clock.as_ref().and_then(|monitor| monitor.clocks.majority());
         majority.filter(|_| !self.is_clock_confirmed()).unwrap_or(self.adopted_step())
     }
 
-    /// Whether this node has stood still for most of the last seconds, so that another one had better lead.
+    /// Whether this node has been stalled for most of the last few seconds, in which case another node should
+    /// lead.
     #[must_use]
     pub fn stands_still(&self) -> bool {
         self.standstill.stands_still()
     }
 
-    /// Sends a logger's heartbeat with the clock of its host.
+    /// Sends a logger's heartbeat, including a reading of this host's system clock.
     pub fn send_with_clock(&mut self, now: Nanos, mut heartbeat: NodeHeartbeat) {
         if let Some(monitor) = &mut self.clock {
             heartbeat = heartbeat.with_clock(monitor.system_time(now));
@@ -166,20 +169,21 @@ impl<S: Socket> ControlGroup<S> {
         self.send(Message::Heartbeat(heartbeat));
     }
 
-    /// Records in this health whether messages of other nodes arrive, and whether this logger votes.
+    /// Makes the group record in `health` whether it receives from other nodes and whether this logger votes.
     #[must_use]
     pub(crate) fn with_health(self, health: &'static Health) -> Self {
         Self { health: Some(health), ..self }
     }
 
-    /// Sends a message to all nodes. It may be lost: the sender repeats what must arrive.
+    /// Sends a message to all nodes. Delivery is best effort, so the caller must repeat messages that have to
+    /// arrive.
     pub fn send(&mut self, message: Message) {
         self.schedule.is_leader |= is_leader_heartbeat(&message);
         if let Message::Heartbeat(heartbeat) = &message {
             self.own_heartbeat = Some(*heartbeat);
             self.update_vote();
         }
-        // Only routine heartbeats wait for a bundle: any other message may be urgent.
+        // Only routine heartbeats are delayed for bundling, since any other message may be urgent.
         let is_routine = matches!(&message, Message::Heartbeat(heartbeat) if heartbeat.ready);
         let envelope = Envelope { cluster: self.cluster, from: self.node, message };
         match control::encode(&envelope) {
@@ -197,19 +201,19 @@ impl<S: Socket> ControlGroup<S> {
         }
     }
 
-    /// Passes on the messages of other nodes that have arrived, each with its sender. Returns the number of
-    /// datagrams.
+    /// Calls `on_message` with the sender and content of each message received from another node. Returns the
+    /// number of datagrams read.
     ///
     /// # Errors
-    /// The socket fails, and would fail again.
+    /// The socket has failed permanently.
     pub fn poll(&mut self, now: Nanos, on_message: &mut dyn FnMut(NodeId, Message)) -> io::Result<usize> {
         let granted_before = self.granted;
         if now >= self.schedule.next_read() {
-            // This holds for a node that was suspended too: it reads what arrived meanwhile before it judges
-            // that another node is silent.
+            // This read also happens after the node was suspended, so it processes the backlog before it can
+            // conclude that a peer is silent.
             self.receiver.schedule_read();
             if self.schedule.leader_heard_at.is_some() {
-                // A simulated node has no process.
+                // A simulated node has no process, so its CPU time counts as zero.
                 let cpu_time = || self.health.map(|_| crate::clock::cpu_time()).unwrap_or_default();
                 self.standstill.record(now.since(self.schedule.read_at), self.schedule.interval, cpu_time);
             }
@@ -237,7 +241,7 @@ impl<S: Socket> ControlGroup<S> {
             let received = receiver.recv(&mut |peer, bytes| match control::decode::<Envelope>(bytes) {
                 Ok(envelope) if envelope.cluster == *cluster => {
                     if envelope.from != *node {
-                        // Node 0 is an operator's console.
+                        // Node id 0 is the operator console, which does not count as a peer.
                         peer_heard |= envelope.from != NodeId(0);
                         if is_leader_heartbeat(&envelope.message) {
                             schedule.leader_heard_at = Some(now);
@@ -307,7 +311,7 @@ impl<S: Socket> ControlGroup<S> {
         let Some(monitor) = &mut self.links else { return };
         let Some(probes) = monitor.links.poll_probes(now) else { return };
         for probe in probes {
-            // The receivers report what is missing, whatever the cause.
+            // A failed send needs no handling: the receivers report missing probes, whatever the cause.
             if let Err(error) = self.sender.send(&probe.to_bytes()) {
                 tracing::debug!(%error, "a probe was not sent");
             }
@@ -331,34 +335,35 @@ impl<S: Socket> ControlGroup<S> {
         self.receiver.may_have_data()
     }
 
-    /// When the group is read next, though no message wakes the node.
+    /// When the next periodic poll is due. The node must wake by then, since routine messages do not wake it.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
         self.schedule.leader_heard_at.map(|_| self.schedule.next_read())
     }
 
-    /// The last heartbeat of another process that runs as this node, and its address: the node was started
-    /// twice. Before this process has sent a heartbeat itself, every one under its name counts.
+    /// Detects that this node was started twice, and returns the other process's address and latest
+    /// heartbeat. Until this process has sent its own heartbeat, any heartbeat with its node id counts as a
+    /// duplicate.
     #[must_use]
     pub fn duplicate_process(&self) -> Option<(SocketAddr, NodeHeartbeat)> {
         self.duplicate
             .filter(|(_, heartbeat)| self.own_heartbeat.is_none_or(|own| own.token != heartbeat.token))
     }
 
-    /// As [`ControlGroup::duplicate_process`], and forgets the heartbeat, so that each is taken once.
+    /// Like [`ControlGroup::duplicate_process`], but consumes the heartbeat so that it is returned only once.
     pub fn take_duplicate_process(&mut self) -> Option<(SocketAddr, NodeHeartbeat)> {
         let duplicate = self.duplicate_process();
         self.duplicate = None;
         duplicate
     }
 
-    /// Datagrams that are no message of this cluster.
+    /// The number of datagrams that were not valid messages of this cluster.
     #[must_use]
     pub fn unusable(&self) -> u64 {
         self.unusable
     }
 
-    /// Adds the descriptor to wait for.
+    /// Appends the file descriptors to poll to `out`.
     pub fn descriptors(&self, out: &mut Vec<RawFd>) {
         self.receiver.descriptors(out);
     }

@@ -1,5 +1,5 @@
-//! The commands that found a new exchange: they define the currencies, participants, accounts, sessions and
-//! instruments of the configuration.
+//! The founding commands, which initialize a new exchange by defining the configured currencies,
+//! participants, accounts, sessions and instruments in the log.
 
 use crate::Configuration;
 use crate::configuration::Entry;
@@ -11,35 +11,35 @@ use wire::frame::{self, Origin};
 use wire::terms::{DropCopy, OperatorAction, Transfer, Verification};
 use wire::{AttachmentBuffer, MAX_FRAME_LEN, OperatorName, ReasonText};
 
-/// One command that founds the exchange.
+/// One of the commands that initialize a new exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FoundingCommand {
-    /// A currency.
+    /// Defines a currency.
     Currency(DefineCurrency),
-    /// A participant.
+    /// Defines a participant.
     Participant(DefineParticipant),
-    /// Its account.
+    /// Defines an account.
     Account(DefineAccount),
-    /// Its session.
+    /// Assigns a session to a participant.
     Session(AssignSession),
-    /// An instrument.
+    /// Defines an instrument.
     Instrument(DefineInstrument),
-    /// Money that an account begins with.
+    /// Deposits an account's opening cash balance.
     Money(MoveMoney),
-    /// Shares that an account begins with.
+    /// Deposits an account's opening share position.
     Shares(MoveShares),
-    /// The limits of an account.
+    /// Sets an account's risk limits.
     Limits(SetLimits),
-    /// A participant who cannot trade yet.
+    /// Marks a participant as pending verification, so that it cannot trade yet.
     Verification(SetVerification),
-    /// What an account may do.
+    /// Sets an account's trading permission.
     Permission(SetPermission),
-    /// Whose reports are copied to a session.
+    /// Subscribes a session to drop copies.
     DropCopy(SetDropCopy),
 }
 
 impl FoundingCommand {
-    /// The entry of the configuration that it comes from.
+    /// The configuration entry that this command was generated from.
     #[must_use]
     pub fn entry(&self) -> Entry {
         match self {
@@ -57,7 +57,7 @@ impl FoundingCommand {
         }
     }
 
-    /// Writes it as an unstamped command into `to` and returns its length.
+    /// Encodes the command into `to` as an unsequenced frame and returns its length.
     pub fn write(&self, to: &mut [u8; MAX_FRAME_LEN], origin: Origin) -> usize {
         match self {
             Self::Currency(body) => frame::write(to, origin, body),
@@ -75,7 +75,7 @@ impl FoundingCommand {
     }
 }
 
-/// The operator's name and reason that stand in founding commands.
+/// The operator name and reason recorded in founding commands.
 fn founding_act() -> OperatorAction {
     OperatorAction {
         by: OperatorName::new(b"founding").expect("eight printable characters"),
@@ -84,7 +84,8 @@ fn founding_act() -> OperatorAction {
 }
 
 impl Configuration {
-    /// The first commands of a new exchange under rules 4: they set its limits.
+    /// The commands that set a new exchange's limits. Since rules version 4 they precede the other founding
+    /// commands.
     #[must_use]
     pub fn founding_limits(&self) -> [RaiseLimit; 9] {
         EngineLimit::ALL.map(|limit| RaiseLimit {
@@ -95,7 +96,8 @@ impl Configuration {
         })
     }
 
-    /// What is attached to a founding command under rules 6: an instrument's price controls and further terms, if it has any.
+    /// The attachments of a founding command (since rules version 6): an instrument's price controls and
+    /// extended market terms, if it has any.
     #[must_use]
     pub fn founding_attachments(&self, command: &FoundingCommand) -> AttachmentBuffer {
         let FoundingCommand::Instrument(body) = command else { return AttachmentBuffer::default() };
@@ -106,13 +108,13 @@ impl Configuration {
         attached
     }
 
-    /// The commands that found the exchange. Each refers only to what an earlier one has defined.
+    /// The commands that initialize the exchange, in dependency order.
     #[must_use]
     pub fn founding(&self) -> Vec<FoundingCommand> {
         self.founding_by(founding_act())
     }
 
-    /// As [`Configuration::founding`], in the name of this operator and for this reason.
+    /// Like [`Configuration::founding`], but attributes the commands to the given operator and reason.
     #[must_use]
     pub fn founding_by(&self, act: OperatorAction) -> Vec<FoundingCommand> {
         let currencies = self.currencies.iter().map(|entry| {

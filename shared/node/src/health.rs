@@ -1,8 +1,8 @@
-//! The state of a node as its log lines, its metrics and its health checks show it.
+//! The per-node state behind log lines, metrics and health checks.
 //!
-//! Duty cycles write here and never wait: they store numbers, and skip a status while a reader takes the last
-//! one. A process that is one node has one [`Health`]. One that runs several nodes has another for each, and its threads
-//! say for which of them they work ([`set_current`]).
+//! Duty cycles update this state without blocking: they store atomics, and drop a status update if a reader
+//! holds the lock. A single-node process has one [`Health`]. A process with several nodes has an additional
+//! one per node, and each thread declares which node it is working for with [`set_current`].
 
 use crate::disk::DiskUsage;
 use crate::status::{LimitUsage, TcpLink};
@@ -20,11 +20,11 @@ use wire::{Epoch, Nanos, Seq};
 pub struct StreamPosition {
     /// The epoch that the node follows.
     pub epoch: Epoch,
-    /// The last number that it has stamped, executed, written or seen.
+    /// The last sequence number that the node has assigned, executed, written or seen, depending on its role.
     pub seq: Seq,
 }
 
-/// What a process knows of its own health.
+/// The health state of a node or process, shared between its threads.
 #[derive(Debug)]
 pub struct Health {
     /// The name of the node, once it is known.
@@ -34,48 +34,50 @@ pub struct Health {
     threads: Mutex<Vec<Arc<DutyCycle>>>,
     /// The last status that no reader has taken yet.
     status: Mutex<Option<Status>>,
-    /// The epoch or term in which the node was the active one of its role at its last status; 0: it was not.
+    /// The epoch or term in which the node was leader or hot engine as of its last status, or 0 if it was on
+    /// standby.
     active_term: AtomicU64,
     takeovers: AtomicU64,
-    /// When a message of another node arrived last in the control group; 0: none has yet.
+    /// When the last control message from another node arrived, or 0 if none has yet.
     peer_heard_at: AtomicU64,
-    /// A logger: whether it votes ([`VOTES_UNKNOWN`], [`VOTES`], [`DOES_NOT_VOTE`]).
+    /// Whether this logger votes: [`VOTES_UNKNOWN`], [`VOTES`] or [`DOES_NOT_VOTE`].
     votes: AtomicU8,
-    /// An engine: the client order ids that were used today.
+    /// Engines only: the number of client order ids that count against `engine.names`.
     client_order_ids: AtomicU64,
-    /// An engine: the balances that a bust or correction has left below zero.
+    /// Engines only: the number of balances that a bust or correction has left negative.
     pub(crate) unpaid_debts: AtomicU64,
-    /// An engine: how full its limits are.
+    /// Engines only: the utilization of each limit.
     limits: Mutex<Vec<LimitUsage>>,
     /// The memory that the node could still use, in bytes; 0 while that is not known.
     free_memory: AtomicU64,
-    /// What keeps the node from its work though it runs, by subject.
+    /// Problems that prevent the running node from doing its work, keyed by subject.
     problems: Mutex<BTreeMap<&'static str, String>>,
-    /// What the node's files take, since the last scan.
+    /// The result of the last disk scan.
     disk_usage: Mutex<Option<Arc<DiskUsage>>>,
-    /// How often the node was started again in this process.
+    /// How many times the node has been restarted within this process.
     restarts: AtomicU32,
     /// See [`Health::clock_offset`] and [`Health::clock_step`]; [`UNKNOWN_OFFSET`] for `None`.
     clock_offset: AtomicI64,
     clock_step: AtomicI64,
     /// See [`Health::log_ahead`].
     log_ahead: AtomicU64,
-    /// The subjects whose archive cannot be written; `None` at a node without an archive.
+    /// The subjects whose archive currently cannot be written.
     failing_archives: Mutex<BTreeSet<&'static str>>,
-    /// A node that probes: what it receives from other hosts, and which of them it can connect to.
+    /// Probing nodes only: the results of the UDP probes from other hosts and of the TCP probes to them.
     links: Mutex<(Option<Vec<Link>>, Vec<TcpLink>)>,
-    /// Whether the node has ever done its work in this process.
+    /// Whether the node has been ready at any time since the process started.
     was_ready: AtomicBool,
 }
 
 const UNKNOWN_OFFSET: i64 = i64::MIN;
 
-/// It is not known yet whether this node votes, or the node is no logger.
+/// The voting state is not known yet, or the node is not a logger.
 const VOTES_UNKNOWN: u8 = 0;
 const VOTES: u8 = 1;
 const DOES_NOT_VOTE: u8 = 2;
 
-/// The duty cycle of one thread. It has a cache line of its own, since the thread writes it all the time.
+/// The liveness record of one thread's duty cycle. It has its own cache line to avoid false sharing, since
+/// the thread writes it on every cycle.
 #[derive(Debug)]
 #[repr(align(64))]
 struct DutyCycle {
@@ -89,10 +91,10 @@ struct DutyCycle {
 #[derive(Debug)]
 pub(crate) struct DutyCycleGuard(Arc<DutyCycle>);
 
-/// The thread whose last cycle began the longest ago.
+/// The thread that has gone longest without starting a duty cycle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SlowestThread {
-    /// Its name.
+    /// The thread's name.
     pub thread: String,
     /// Time since its last cycle began.
     pub age: Nanos,
@@ -110,18 +112,19 @@ thread_local! {
     static CURRENT: Cell<Option<&'static Health>> = const { Cell::new(None) };
 }
 
-/// The health of the node for which this thread works: that of the process, unless [`set_current`] has named another.
+/// The health of the node that the calling thread is working for, as set by [`set_current`]. Defaults to the
+/// health of the process.
 #[must_use]
 pub fn current() -> &'static Health {
     CURRENT.get().unwrap_or(&THIS_PROCESS)
 }
 
-/// The calling thread works for this node from now on. Its log lines name the node.
+/// Associates the calling thread with a node, whose name then appears in the thread's log lines.
 pub fn set_current(health: &'static Health) {
     CURRENT.set(Some(health));
 }
 
-/// Has a new thread work for the same node as the calling one.
+/// Wraps a new thread's closure so that the thread is associated with the same node as the caller.
 pub fn inherit<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
     let current = CURRENT.get();
     move || {
@@ -130,10 +133,11 @@ pub fn inherit<T>(work: impl FnOnce() -> T) -> impl FnOnce() -> T {
     }
 }
 
-/// Bits of a process number of Linux. Those above count how often a node was started in its process.
+/// The width of a Linux PID in bits. In a reported process id, the higher bits count the node's in-process
+/// restarts.
 const PROCESS_BITS: u32 = 22;
 
-/// The number of the operating system's process in what a node reports as its process.
+/// Extracts the operating system's PID from the process id that a node reports.
 #[must_use]
 pub const fn system_process(process: u32) -> u32 {
     process & ((1 << PROCESS_BITS) - 1)
@@ -169,7 +173,7 @@ impl Health {
         }
     }
 
-    /// The health of a node beside others in its process.
+    /// Creates the health state for a node that shares its process with others.
     #[must_use]
     pub fn of_node(name: &str) -> Self {
         let health = Self::new();
@@ -177,7 +181,7 @@ impl Health {
         health
     }
 
-    /// The node is started again in this process.
+    /// Resets the per-run state when the node is restarted within this process.
     pub fn restart(&self) {
         self.restarts.fetch_add(1, Ordering::Relaxed);
         self.threads.lock().unwrap_or_else(PoisonError::into_inner).clear();
@@ -188,20 +192,20 @@ impl Health {
         self.votes.store(VOTES_UNKNOWN, Ordering::Relaxed);
     }
 
-    /// Tells this run of the node from others: the number of the process, and above it how often the node was started again in
-    /// it.
+    /// An id for this run of the node: the PID in the low bits, and the number of in-process restarts in the
+    /// high bits.
     #[must_use]
     pub fn process(&self) -> u32 {
         std::process::id() | (self.restarts.load(Ordering::Relaxed) << PROCESS_BITS)
     }
 
-    /// Sets the name of the node that this process is.
+    /// Sets the node's name.
     pub fn set_node(&self, name: &str) {
-        // A second name changes nothing: tests start several nodes in one process.
+        // Ignore later calls, because tests start several nodes in one process.
         let _ = self.node.set(name.to_owned());
     }
 
-    /// The name of the node; `None` in a process that is no node.
+    /// The node's name, or `None` if this process is not a node.
     #[must_use]
     pub fn node(&self) -> Option<&str> {
         self.node.get().map(String::as_str)
@@ -231,8 +235,7 @@ impl Health {
         DutyCycleGuard(cycle)
     }
 
-    /// The thread whose last cycle began the longest ago; `None` before the first duty cycle begins and after
-    /// the last one has ended.
+    /// The thread that has gone longest without starting a duty cycle, or `None` if no duty cycle is running.
     #[must_use]
     pub fn slowest_thread(&self, now: Nanos) -> Option<SlowestThread> {
         let threads = self.threads.lock().unwrap_or_else(PoisonError::into_inner);
@@ -242,8 +245,8 @@ impl Health {
         Some(SlowestThread { thread: slowest.thread.clone(), age: age(slowest) })
     }
 
-    /// Stores the node's status for the metrics. It is skipped if a reader holds the last one: the next
-    /// follows soon.
+    /// Stores the node's status for the metrics. To avoid blocking, the status is dropped if a reader holds
+    /// the lock; the next one follows soon.
     pub fn set_status(&self, status: Status) {
         let active_term = active_term(&status);
         if active_term != 0 && active_term != self.active_term.load(Ordering::Relaxed) {
@@ -258,13 +261,14 @@ impl Health {
         }
     }
 
-    /// Whether the node has caught up with the cluster since its process started, whatever has happened since.
+    /// Whether the node has caught up with the cluster at least once since its process started.
     #[must_use]
     pub fn was_ready(&self) -> bool {
         self.was_ready.load(Ordering::Relaxed)
     }
 
-    /// Sets what arrives from the other hosts. It is skipped while another thread holds it: the next follows soon.
+    /// Stores the results of the UDP probes from other hosts. To avoid blocking, the update is dropped if the
+    /// lock is held; the next one follows soon.
     pub(crate) fn set_links(&self, udp: Vec<Link>) {
         if let Ok(mut links) = self.links.try_lock() {
             links.0 = Some(udp);
@@ -276,13 +280,13 @@ impl Health {
         self.links.lock().unwrap_or_else(PoisonError::into_inner).1 = tcp;
     }
 
-    /// Both kinds of links, for a duty cycle, which must not wait: `None` while another thread holds them.
+    /// Returns the UDP and TCP probe results without blocking the duty cycle, or `None` if the lock is held.
     pub(crate) fn try_links(&self) -> Option<(Option<Vec<Link>>, Vec<TcpLink>)> {
         Some(self.links.try_lock().ok()?.clone())
     }
 
-    /// Takes the last status, if there is a new one. This does not wait either, so that the writer never has
-    /// to wake a reader.
+    /// Takes the latest status, if there is a new one. This uses `try_lock` so that the duty cycle never has
+    /// to wake a waiting reader when it unlocks.
     #[must_use]
     pub fn take_status(&self) -> Option<Status> {
         self.status.try_lock().ok()?.take()
@@ -293,20 +297,20 @@ impl Health {
         self.peer_heard_at.store(now.0, Ordering::Relaxed);
     }
 
-    /// Time since the last message of another node; `None` if none ever arrived: this node may be the first
-    /// of its cluster.
+    /// The time since the last message from another node. `None` if none has ever arrived, which is normal
+    /// for the first node of a cluster to start.
     #[must_use]
     pub fn isolated_for(&self, now: Nanos) -> Option<Nanos> {
         let heard_at = Nanos(self.peer_heard_at.load(Ordering::Relaxed));
         (heard_at != Nanos(0)).then(|| now.since(heard_at))
     }
 
-    /// Sets whether this logger votes, in its present incarnation and the epoch that was granted last.
+    /// Records whether this logger's current incarnation is a voter in the latest granted epoch.
     pub(crate) fn set_votes(&self, votes: bool) {
         self.votes.store(if votes { VOTES } else { DOES_NOT_VOTE }, Ordering::Relaxed);
     }
 
-    /// Whether this logger votes; `None` if it is not known yet, or if the node is no logger.
+    /// Whether this logger votes. `None` if that is not known yet or the node is not a logger.
     #[must_use]
     pub fn votes(&self) -> Option<bool> {
         match self.votes.load(Ordering::Relaxed) {
@@ -316,25 +320,26 @@ impl Health {
         }
     }
 
-    /// Sets the number of client order ids that were used on this trading day.
+    /// Sets the number of client order ids that count against `engine.names`.
     pub(crate) fn set_client_order_ids(&self, used: u64) {
         self.client_order_ids.store(used, Ordering::Relaxed);
     }
 
-    /// The client order ids that were used on this trading day; 0 at a node that is no engine.
+    /// The number of client order ids that count against `engine.names`, or 0 if the node is not an engine.
     #[must_use]
     pub fn client_order_ids(&self) -> u64 {
         self.client_order_ids.load(Ordering::Relaxed)
     }
 
-    /// Sets how full the limits of this engine are. It is skipped while a reader copies them: the next follows soon.
+    /// Stores the utilization of this engine's limits. To avoid blocking, the update is dropped if a reader
+    /// holds the lock; the next one follows soon.
     pub(crate) fn set_limits(&self, usage: &[LimitUsage]) {
         if let Ok(mut limits) = self.limits.try_lock() {
             usage.clone_into(&mut limits);
         }
     }
 
-    /// How full the limits of this engine are; empty at any other node, and before the first status.
+    /// The utilization of this engine's limits. Empty for other roles and before the first status.
     #[must_use]
     pub fn limits(&self) -> Vec<LimitUsage> {
         self.limits.lock().unwrap_or_else(PoisonError::into_inner).clone()
@@ -352,7 +357,8 @@ impl Health {
             .filter(|offset| offset.0 != UNKNOWN_OFFSET)
     }
 
-    /// A step of this host's clock that the process has not adopted; `None` at a node that compares no clocks.
+    /// The size of a system clock step that the process has not adopted. `None` if the node does not compare
+    /// clocks.
     #[must_use]
     pub fn clock_step(&self) -> Option<ClockOffset> {
         Some(ClockOffset(self.clock_step.load(Ordering::Relaxed))).filter(|step| step.0 != UNKNOWN_OFFSET)
@@ -362,7 +368,7 @@ impl Health {
         self.log_ahead.store(ahead.0, Ordering::Relaxed);
     }
 
-    /// At the leading sequencer: by how much the log's last time stamp is ahead of the present.
+    /// Leading sequencer only: how far the log's last timestamp is ahead of the current time.
     #[must_use]
     pub fn log_ahead(&self) -> Nanos {
         Nanos(self.log_ahead.load(Ordering::Relaxed))
@@ -394,12 +400,12 @@ impl Health {
         Some(self.free_memory.load(Ordering::Relaxed)).filter(|bytes| *bytes != 0)
     }
 
-    /// Reports what keeps the node from its work though it runs, in words for the operator, or that this is
-    /// over (`None`). Each subject has one problem at a time. `/readyz`, `lockstep status` and the metrics
-    /// show it.
+    /// Sets the operator-facing description of a problem that prevents the node from working, or clears it
+    /// with `None`. Each subject has at most one problem. Problems appear in `/readyz`, `lockstep status` and
+    /// the metrics.
     ///
-    /// Call this when the problem changes and not in every cycle: it waits for a reader that copies the
-    /// problems.
+    /// Call this only when the problem changes, not in every cycle, because it blocks while a reader copies
+    /// the problems.
     pub fn set_problem(&self, subject: &'static str, problem: Option<String>) {
         let mut problems = self.problems.lock().unwrap_or_else(PoisonError::into_inner);
         match problem {
@@ -408,32 +414,31 @@ impl Health {
         };
     }
 
-    /// What keeps the node from its work at the moment, in the order of the subjects.
+    /// The problems that currently prevent the node from working, sorted by subject.
     #[must_use]
     pub fn problems(&self) -> Vec<String> {
         self.problems.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
-    /// The problems, for a duty cycle, which must not wait: `None` while another thread holds them.
+    /// Returns the current problems without blocking the duty cycle, or `None` if the lock is held.
     #[must_use]
     pub(crate) fn try_problems(&self) -> Option<Vec<String>> {
         Some(self.problems.try_lock().ok()?.values().cloned().collect())
     }
 
-    /// Sets what the node's files take.
+    /// Stores the result of a disk scan.
     pub(crate) fn set_disk_usage(&self, usage: DiskUsage) {
         *self.disk_usage.lock().unwrap_or_else(PoisonError::into_inner) = Some(Arc::new(usage));
     }
 
-    /// What the node's files take, for a duty cycle, which must not wait: `None` before the first scan, and while another
-    /// thread stores the result of one.
+    /// Returns the last disk scan's result without blocking the duty cycle. `None` before the first scan or
+    /// if the lock is held.
     #[must_use]
     pub(crate) fn try_disk_usage(&self) -> Option<Arc<DiskUsage>> {
         self.disk_usage.try_lock().ok()?.clone()
     }
 
-    /// How often the node has become the active one of its role: the sequencer or supervisor that leads, or
-    /// the hot engine.
+    /// How many times the node has become the leading sequencer, the leading supervisor or the hot engine.
     #[must_use]
     pub fn takeovers(&self) -> u64 {
         self.takeovers.load(Ordering::Relaxed)
@@ -459,7 +464,8 @@ impl Drop for DutyCycleGuard {
     }
 }
 
-/// The epoch or term in which a node is the active one of its role; 0 if it is not, or if its role has none.
+/// The epoch in which a sequencer leads, the term in which an engine is hot, or 1 for the leading supervisor.
+/// 0 for all other nodes.
 fn active_term(status: &Status) -> u64 {
     match &status.detail {
         Detail::Sequencer { leads, .. } => u64::from(*leads) * u64::from(status.epoch.0),
@@ -512,7 +518,7 @@ mod tests {
         let health = Health::new();
         health.set_status(sequencer(1, false));
         let held = health.status.lock().unwrap();
-        // With a lock that waits, this would never return.
+        // A blocking lock would deadlock here.
         health.set_status(sequencer(2, false));
         assert_eq!(held.as_ref().map(|status| status.epoch), Some(Epoch(1)));
         drop(held);

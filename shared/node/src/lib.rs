@@ -18,23 +18,27 @@
 //!
 //! Invariants:
 //!
-//! - A duty cycle reads the clock once. It returns 0 only when it has read every descriptor until it would
-//!   block.
-//! - Streams open muted and without a session.
-//! - A working thread never waits for a reader of its metrics or of its status.
-//! - The configuration is compared with the log entry by entry. Where they differ, the log counts.
-//! - The shape of a released status never changes: a new field goes into the supplement beside it.
+//! - A duty cycle reads the clock once. It reports no work (returns 0) only after it has drained every
+//!   descriptor until it would block.
+//! - Streams open muted and without a MoldUDP64 session.
+//! - A worker thread never blocks on a reader of its metrics or status.
+//! - The configuration is compared with the log entry by entry. Where they differ, the log is authoritative.
+//! - The encoding of a released status message never changes. New fields go into the supplement, which is a
+//!   separate datagram.
 //!
 //! # Decisions
 //!
-//! - A node's log lines go through a bounded queue of our own (`log_queue.rs`), which a panicking thread can flush. A process that is
-//!   killed loses the lines of its last moment.
-//! - Threads sleep in epoll until a socket has data or a deadline comes: on shared cores, spinning threads turn microseconds into
-//!   milliseconds. A cycle reads only the sockets that epoll names.
-//! - Periodic work falls on common multiples of its interval, so that a thread wakes once for all its nodes.
-//! - A thread is woken only if a client waits for its next step. The others read when the sequencer sends its heartbeat.
-//! - Nodes that share a thread work in the order in which they pass a request on. So a lone order in one process is answered in the
-//!   next cycle, mostly without a system call between its read and the write of its report.
+//! - Log lines go through our own bounded queue (`log_queue.rs`), which a panicking thread can flush. A
+//!   killed process loses the lines that are still queued.
+//! - Threads sleep in epoll until a socket is readable or a deadline expires, because on shared cores
+//!   spinning raises latency from microseconds to milliseconds. A cycle reads only the sockets that epoll
+//!   reports as ready.
+//! - Periodic work is aligned to multiples of its interval, so that a thread wakes once for all its nodes.
+//! - A thread is woken only if a client is waiting for its next step. Other threads poll when the sequencer
+//!   sends its heartbeat.
+//! - Nodes that share a thread run in the order in which a request passes through them. In a single process,
+//!   a lone order therefore gets its response in the next cycle, usually with no system call between reading
+//!   the order and writing the report.
 
 #![forbid(unsafe_code)]
 

@@ -6,18 +6,18 @@ use cluster::links::{Link, Links};
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId};
 
-/// The links of the node that probes for its host.
+/// The link probing state. Only one node on each host has it.
 #[derive(Debug)]
 pub(crate) struct LinkMonitor {
     pub(crate) links: Links,
-    /// The names of the hosts, by the nodes that probe for them.
+    /// The display name of each host, keyed by the node that probes for it.
     hosts: BTreeMap<NodeId, String>,
     node: NodeId,
     pub(crate) problem: Option<String>,
 }
 
 impl LinkMonitor {
-    /// `None` if another node probes for this host, or if there is no other host.
+    /// Creates the monitor, or returns `None` if another node probes for this host or there is no other host.
     pub(crate) fn of(configuration: &Configuration, node: &NodeEntry) -> Option<Self> {
         let probers = configuration.probers();
         let name = |prober: &&NodeEntry| (prober.id, configuration.host_label(prober));
@@ -28,7 +28,8 @@ impl LinkMonitor {
         let mut longest = configuration.network.max_datagram;
         let overhead = configuration.network.key.map_or(0, |_| seal::SEAL_LEN);
         if node.address.ip().is_loopback() {
-            // Every node reads every probe, and this interface has no tunnels.
+            // Keep probes small on loopback: every node has to read every probe, and there are no tunnels
+            // that could reduce the MTU.
             longest = longest.min(bus::DEFAULT_MAX_DATAGRAM - overhead);
         }
         let peers = hosts.keys().copied().filter(|peer| *peer != node.id);

@@ -1,4 +1,4 @@
-//! Listeners for clients, over IPv4 and IPv6, and which address counts as a client's.
+//! Dual-stack TCP listeners for clients, and the rules for identifying a client by its address.
 
 use ipnet::IpNet;
 use serde::de::{Deserialize, Deserializer, Error as _};
@@ -6,22 +6,23 @@ use socket2::{Domain, Socket, Type};
 use std::io;
 use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener};
 
-/// Connections that wait until they are accepted.
+/// The length of the accept queue.
 const BACKLOG: i32 = 1_024;
-/// The bits of an IPv6 address that a client cannot choose: most get a whole network.
+/// The IPv6 prefix length that identifies a client. Most clients get a whole /64 and can choose the remaining
+/// bits freely.
 const NETWORK_BITS: u32 = 64;
 
-/// Listens at an address, without blocking. `[::]` takes clients of both families.
+/// Opens a non-blocking listener. `[::]` accepts both IPv4 and IPv6 clients.
 ///
 /// # Errors
-/// The address is in use, or not this host's.
+/// The address is in use or does not belong to this host.
 pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     if address.is_ipv6() {
-        // The system's default may be another one.
+        // Enable dual-stack explicitly, since the system default varies.
         socket.set_only_v6(false)?;
     }
-    // Connections of an earlier process may still be closing.
+    // Allow binding while the connections of a previous process are still closing.
     socket.set_reuse_address(true)?;
     socket.set_nonblocking(true)?;
     socket.bind(&address.into())?;
@@ -29,13 +30,13 @@ pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     Ok(socket.into())
 }
 
-/// The address of a client as IPv4 if it is one, whichever listener it uses.
+/// Normalizes a peer's address: an IPv4-mapped address from a dual-stack listener becomes plain IPv4.
 #[must_use]
 pub fn client_address(peer: IpAddr) -> IpAddr {
     peer.to_canonical()
 }
 
-/// The addresses that count as one client for limits: a single one of IPv4, a /64 network of IPv6.
+/// The key for per-client limits: the address itself for IPv4, or its /64 network for IPv6.
 #[must_use]
 pub fn client_network(peer: IpAddr) -> IpAddr {
     match client_address(peer) {
@@ -48,15 +49,15 @@ pub fn client_network(peer: IpAddr) -> IpAddr {
     }
 }
 
-/// The load balancers that are trusted to name a client's address.
+/// The load balancers that are trusted to report a client's real address.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Proxies(Vec<IpNet>);
 
 impl Proxies {
-    /// Reads addresses and networks.
+    /// Parses a list of IP addresses and CIDR networks.
     ///
     /// # Errors
-    /// One is neither.
+    /// An entry is neither an address nor a network.
     pub fn parse(texts: &[impl AsRef<str>]) -> Result<Self, String> {
         let parse = |text: &str| {
             let address = text.parse().map(|address: IpAddr| address.to_canonical().into());
@@ -69,7 +70,7 @@ impl Proxies {
         texts.iter().map(|text| parse(text.as_ref().trim())).collect::<Result<_, _>>().map(Self)
     }
 
-    /// Whether a peer is one of them.
+    /// Whether `peer` is a trusted load balancer.
     #[must_use]
     pub fn contains(&self, peer: IpAddr) -> bool {
         self.0.iter().any(|network| network.contains(&client_address(peer)))

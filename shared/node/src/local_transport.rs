@@ -1,5 +1,6 @@
-//! How the nodes of one host exchange datagrams: through memory within their process, and between their processes if
-//! `network.shared_memory` is set.
+//! Sets up memory transports between the nodes of one host, which bypass the network stack. Nodes in the same
+//! process exchange datagrams in memory. Separate processes use shared memory if `network.shared_memory` is
+//! set, and fall back to the network if it is unavailable.
 
 use crate::{Configuration, NodeEntry};
 use bus::shared_memory::{self, SharedMemoryConfig};
@@ -9,11 +10,11 @@ use std::fs;
 use std::net::SocketAddrV4;
 use std::os::unix::fs::MetadataExt;
 
-/// A group that only nodes of the core use.
+/// A multicast group that only sequencers, engines, loggers and gateways use.
 struct CoreGroup {
     address: SocketAddrV4,
     sender: Role,
-    /// Each node of these roles receives it at one socket.
+    /// The roles that subscribe to the group, with one socket per node.
     receivers: &'static [Role],
 }
 
@@ -32,8 +33,8 @@ fn core_groups(configuration: &Configuration) -> [CoreGroup; 4] {
     ]
 }
 
-/// Has the sockets that this process opens from now on use memory where that reaches the receivers. `is_here` tells which nodes
-/// it runs.
+/// Enables the memory transports for all sockets that this process opens afterwards, wherever they can reach
+/// the receivers. `is_here` returns whether a node runs in this process.
 pub fn enable(configuration: &Configuration, is_here: impl Fn(&NodeEntry) -> bool) {
     let nodes = &configuration.nodes;
     let groups = core_groups(configuration);
@@ -62,7 +63,8 @@ pub fn enable(configuration: &Configuration, is_here: impl Fn(&NodeEntry) -> boo
     }
 }
 
-/// Whether other processes of this host run nodes of the core, and may be reached through memory.
+/// Whether other processes on this host run core nodes, and the configuration allows reaching them through
+/// shared memory.
 fn has_neighbours(configuration: &Configuration, is_here: &impl Fn(&NodeEntry) -> bool) -> bool {
     let network = &configuration.network;
     let is_core = |node: &&NodeEntry| {
@@ -76,8 +78,8 @@ fn has_neighbours(configuration: &Configuration, is_here: &impl Fn(&NodeEntry) -
         && here.iter().any(|node| elsewhere.iter().any(|other| other.address.ip() == node.address.ip()))
 }
 
-/// A name that only processes have that could reach each other through the network: of the same cluster, with the same key, in
-/// the same network namespace.
+/// The shared memory name. Processes get the same name only if they could also reach each other over the
+/// network: they have the same cluster, key and network namespace.
 fn meeting_place(configuration: &Configuration) -> String {
     let namespace = fs::metadata("/proc/self/ns/net").map_or(0, |metadata| metadata.ino());
     let (cluster, group) = (configuration.cluster_id(), configuration.streams.sequenced);

@@ -1,12 +1,13 @@
-//! The queue between a node's threads and standard error. A full pipe or a stalled disk then costs log lines, not availability.
+//! A bounded queue between a node's threads and standard error, so that a full pipe or a stalled disk drops
+//! log lines instead of blocking the node.
 
 use std::io::{self, Write};
 use std::sync::{Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-/// Lines that do not fit are dropped. It holds about 20,000 ordinary ones.
+/// The queue's capacity, enough for about 20,000 typical lines. Lines that do not fit are dropped.
 const CAPACITY_BYTES: usize = 4 << 20;
-/// How long a process that exits, or a thread that panics, waits for its last lines.
+/// How long an exiting process or a panicking thread waits for queued lines to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 static QUEUE: OnceLock<LogQueue> = OnceLock::new();
@@ -14,7 +15,7 @@ static QUEUE: OnceLock<LogQueue> = OnceLock::new();
 #[derive(Debug, Default)]
 struct LogQueue {
     state: Mutex<State>,
-    /// Signals that there are lines, and that lines were written.
+    /// Notified when lines are queued and when a write completes.
     changed: Condvar,
 }
 
@@ -44,21 +45,23 @@ impl LogQueue {
         }
     }
 
-    /// Waits for lines and writes them, without holding the lock. Returns the number of all dropped lines.
+    /// Waits for lines and writes them without holding the lock. Returns the total number of lines dropped so
+    /// far, or 0 if this write failed.
     fn write_next(&self, to: &mut impl Write) -> u64 {
         let waited = self.changed.wait_while(self.lock(), |state| state.lines.is_empty());
         let mut state = waited.unwrap_or_else(PoisonError::into_inner);
         let lines = std::mem::take(&mut state.lines);
         state.is_writing = true;
         drop(state);
-        // One write for each line, so that processes which share a pipe do not cut each other's lines.
+        // Write each line separately, so that lines from processes that share a pipe are not interleaved.
         let failed =
             lines.split_inclusive(|byte| *byte == b'\n').filter(|line| to.write_all(line).is_err()).count();
         let mut state = self.lock();
         state.is_writing = false;
         state.dropped += failed as u64;
         self.changed.notify_all();
-        // After a failed write, a report of it would fail too, and be reported in turn.
+        // Do not report drops after a failed write. The warning would fail too, and trigger another warning
+        // in an endless loop.
         if failed == 0 { state.dropped } else { 0 }
     }
 
@@ -68,7 +71,7 @@ impl LogQueue {
     }
 }
 
-/// From now on a thread of its own writes the lines. A second call changes nothing.
+/// Starts the writer thread and routes all further lines through the queue. Idempotent.
 pub(crate) fn start() -> io::Result<()> {
     if QUEUE.set(LogQueue::default()).is_err() {
         return Ok(());
@@ -90,7 +93,7 @@ pub(crate) fn start() -> io::Result<()> {
     std::thread::Builder::new().name("log".to_owned()).spawn(write).map(drop)
 }
 
-/// Waits a moment for the queued lines to be written.
+/// Waits up to `FLUSH_TIMEOUT` for the queued lines to be written.
 pub(crate) fn flush() {
     QUEUE.get().inspect(|queue| queue.flush());
 }
@@ -100,7 +103,8 @@ pub(crate) fn dropped_lines() -> u64 {
     QUEUE.get().map_or(0, |queue| queue.lock().dropped)
 }
 
-/// Standard error, through the queue once that is started. Each write is one line.
+/// Writes to standard error, through the queue once it has been started. Each call to `write` must be one
+/// line.
 pub(crate) struct LineWriter;
 
 impl Write for LineWriter {

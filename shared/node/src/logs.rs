@@ -23,15 +23,15 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 
 /// The environment variable that chooses the format of the lines.
 const FORMAT_VARIABLE: &str = "LOCKSTEP_LOG_FORMAT";
-/// Which lines are written if `LOCKSTEP_LOG` does not say it.
+/// The log filter that applies if `LOCKSTEP_LOG` is not set.
 const DEFAULT_FILTER: &str = "info,openraft=off";
 
 /// How a line is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LineFormat {
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// For machines.
+    /// One JSON object per line.
     Json,
 }
 
@@ -44,8 +44,8 @@ pub fn to_stderr() {
     let format = if asked == "json" { LineFormat::Json } else { LineFormat::Text };
     let lines = tracing_subscriber::fmt::layer()
         .with_ansi(false)
-        // A line that cannot be written (a full disk) is lost. To report that on standard error would panic
-        // for the same reason.
+        // Silently drop a line that cannot be written, for example on a full disk. Reporting the failure on
+        // standard error would hit the same error and panic.
         .log_internal_errors(false)
         .event_format(format)
         .with_writer(|| LineWriter);
@@ -70,13 +70,13 @@ pub fn to_stderr() {
     }
 }
 
-/// Whether lines are written for machines.
+/// Whether the JSON log format is selected.
 pub(crate) fn is_json() -> bool {
     std::env::var(FORMAT_VARIABLE).is_ok_and(|format| format == "json")
 }
 
-/// From now on no thread waits for standard error: lines are queued, and dropped if the queue is full. [`crate::exit`] writes the last
-/// ones. Panics are logged the same way.
+/// Makes logging non-blocking: lines, including panic messages, are queued and are dropped if the queue is
+/// full. [`crate::exit`] flushes the queue.
 pub(crate) fn stop_blocking() -> std::io::Result<()> {
     log_queue::start()?;
     std::panic::set_hook(Box::new(|panic| {
@@ -87,7 +87,7 @@ pub(crate) fn stop_blocking() -> std::io::Result<()> {
             "thread '{}' {panic}{backtrace}",
             std::thread::current().name().unwrap_or("<unnamed>")
         );
-        // The process may end with this thread.
+        // Flush now, since this panic may terminate the process.
         log_queue::flush();
     }));
     Ok(())

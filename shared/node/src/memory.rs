@@ -1,4 +1,5 @@
-//! The memory that a node could still use: what its host has available, or less if its control group or `ulimit -v` allows less.
+//! Estimates how much more memory a node can use: the host's available memory, capped by the cgroup limit and
+//! `ulimit -v`.
 
 use rustix::process::{Resource, getrlimit};
 use std::path::Path;
@@ -12,7 +13,7 @@ pub fn free_memory() -> Option<u64> {
         let directory = Path::new("/sys/fs/cgroup").join(groups.lines().find_map(group_path)?);
         let number = |file: &str| read(&directory.join(file))?.trim().parse::<u64>().ok();
         let stat = read(&directory.join("memory.stat")).unwrap_or_default();
-        // Without a limit the file has a word.
+        // If the cgroup has no limit, `memory.max` contains "max", which fails to parse and yields `None`.
         Some(free_in_group(number("memory.max")?, number("memory.current")?, &stat))
     });
     let address_space = getrlimit(Resource::As)
@@ -21,22 +22,25 @@ pub fn free_memory() -> Option<u64> {
     [Some(host), group, address_space].into_iter().flatten().min()
 }
 
-/// What a process could allocate without swapping, in the text of `/proc/meminfo`.
+/// Parses `/proc/meminfo` for the memory that can be allocated without swapping.
 fn available(meminfo: &str) -> Option<u64> {
     bytes_of("MemAvailable:", meminfo)
 }
 
-/// What is left of a control group's limit, by the text of its `memory.stat`. The page cache counts as used there, and a logger fills the
-/// limit with it, but the kernel gives it up on demand. These two lists of pages do not include shared memory, which it cannot drop.
+/// The memory left under a cgroup's limit, given the contents of its `memory.stat`.
+///
+/// The cgroup counts the page cache as used, and a logger fills the limit with it. The kernel reclaims that
+/// cache on demand, so it counts as free here. `active_file` and `inactive_file` exclude shared memory, which
+/// the kernel cannot drop.
 fn free_in_group(limit: u64, used: u64, stat: &str) -> u64 {
     let bytes = |key| stat.lines().find_map(|line| line.strip_prefix(key)?.parse::<u64>().ok()).unwrap_or(0);
     limit.saturating_sub(used.saturating_sub(bytes("active_file ") + bytes("inactive_file "))).max(1)
 }
 
-/// What is left of a limited address space, by the text of `/proc/self/status`. A list that grows under such a limit is copied, so room
-/// for a second copy of the data is kept.
+/// The address space left under `limit`, given the contents of `/proc/self/status`. Under such a limit,
+/// vectors grow by copying, so space for a second copy of the data is held back.
 fn free_address_space(limit: u64, status: &str) -> Option<u64> {
-    // To the status, 0 means that it is not known.
+    // Return at least 1, because the status uses 0 for "unknown".
     Some(limit.saturating_sub(bytes_of("VmSize:", status)? + bytes_of("VmData:", status)?).max(1))
 }
 
@@ -46,7 +50,7 @@ fn bytes_of(key: &str, text: &str) -> Option<u64> {
     kibibytes.checked_mul(1024)
 }
 
-/// The control group in a line of `/proc/self/cgroup`, if it is one of version 2.
+/// Extracts the cgroup path from a line of `/proc/self/cgroup`. Only cgroup v2 is supported.
 fn group_path(line: &str) -> Option<&str> {
     line.strip_prefix("0::/")
 }

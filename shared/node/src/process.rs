@@ -1,4 +1,4 @@
-//! What a process asks of its host: stop signals, threads, and room for open files.
+//! Operating system support for a process: shutdown signals, thread scheduling and the open file limit.
 
 use crate::IdleStrategy;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -13,13 +13,13 @@ use thread_priority::{ThreadPriority, ThreadPriorityValue};
 
 pub use crate::clock::Clock;
 
-/// The request to stop, shared by all threads of a process. SIGTERM and SIGINT set it, and so does a thread
-/// that cannot go on.
+/// A shutdown flag shared by all threads of a process. It is set by SIGTERM, by SIGINT, or by a thread that
+/// cannot continue.
 #[derive(Clone, Debug, Default)]
 pub struct Shutdown(Arc<AtomicBool>);
 
 impl Shutdown {
-    /// A request that SIGTERM and SIGINT set.
+    /// Creates a shutdown flag that SIGTERM and SIGINT set.
     pub fn on_signals() -> io::Result<Self> {
         let flag = Arc::new(AtomicBool::new(false));
         signal_hook::flag::register(SIGTERM, Arc::clone(&flag))?;
@@ -40,8 +40,8 @@ impl Shutdown {
     }
 }
 
-/// Asks every thread to stop when it is dropped. A thread holds one, so that its panic ends the whole process
-/// and not half of it.
+/// A guard that requests shutdown when dropped. A thread holds one so that its panic stops the whole process
+/// instead of leaving it half alive.
 #[derive(Debug)]
 pub struct StopOnDrop(pub Shutdown);
 
@@ -51,10 +51,10 @@ impl Drop for StopOnDrop {
     }
 }
 
-/// Starts a thread that a node cannot do without: when it ends or panics, the node is asked to stop.
+/// Spawns a thread that the node cannot run without. If the thread returns or panics, the node shuts down.
 ///
 /// # Errors
-/// The system starts no thread.
+/// The thread cannot be started.
 pub fn spawn_essential<T: Send + 'static>(
     name: &str,
     shutdown: &Shutdown,
@@ -72,15 +72,15 @@ pub fn spawn_essential<T: Send + 'static>(
 /// The highest real-time priority of the system.
 pub const MAX_PRIORITY: u8 = 99;
 
-/// How a thread waits, and where and how urgently it runs.
+/// A thread's idle strategy, CPU affinity and scheduling priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThreadConfig {
-    /// How it waits.
+    /// How the thread waits when idle.
     pub idle: IdleStrategy,
-    /// The core that it is pinned to.
+    /// The CPU core to pin the thread to.
     pub core: Option<usize>,
-    /// 1 to [`MAX_PRIORITY`]: it runs before every thread of a lower priority and before all ordinary ones
-    /// (`SCHED_FIFO`). 0: it is an ordinary thread.
+    /// The `SCHED_FIFO` real-time priority, from 1 to [`MAX_PRIORITY`], or 0 for normal scheduling. A
+    /// real-time thread preempts all normal threads and those of lower priority.
     pub priority: u8,
 }
 
@@ -88,8 +88,8 @@ impl ThreadConfig {
     /// An ordinary thread, which sleeps while there is nothing to do.
     pub const ORDINARY: Self = Self { idle: IdleStrategy::Block, core: None, priority: 0 };
 
-    /// Applies the core and the priority to the calling thread. What the system refuses is logged, and the
-    /// thread runs without it.
+    /// Applies the affinity and priority to the calling thread. A setting that the system rejects is logged
+    /// and skipped.
     pub fn apply(self) {
         if let Some(core) = self.core
             && !core_affinity::set_for_current(core_affinity::CoreId { id: core })
@@ -118,18 +118,18 @@ fn set_priority(priority: u8) -> Result<(), String> {
         .map_err(|error| format!("{error:?}"))
 }
 
-/// The `nice` value of a thread that must keep up with the orders, but for which none waits. On a busy core it gets a tenth of the
-/// time of each other thread.
+/// The `nice` value for threads that must keep up with the order flow but are not on an order's critical
+/// path. On a busy core, such a thread gets a tenth of the CPU time of a normal one.
 pub const BACKGROUND_NICE: i32 = 10;
 
-/// Lets all ordinary threads go before the calling one: `nice` is its value from 1 to 19.
+/// Lowers the calling thread's priority to `nice`, from 1 to 19.
 pub fn lower_priority(nice: i32) {
-    // On Linux this applies to the thread alone. It is only an optimisation.
+    // On Linux this affects only the calling thread. It is just an optimisation, so errors are ignored.
     let _ = rustix::process::setpriority_process(None, nice);
 }
 
-/// Raises the limit on open files (connections are files too) to `wanted`, or as far as the system allows.
-/// Returns the limit that holds then.
+/// Raises the limit on open file descriptors to `wanted`, or as far as the system allows. Returns the
+/// resulting limit.
 pub fn raise_file_limit(wanted: u64) -> u64 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let current = current.unwrap_or(u64::MAX);
@@ -137,7 +137,8 @@ pub fn raise_file_limit(wanted: u64) -> u64 {
         return current;
     }
     let hard = maximum.unwrap_or(u64::MAX);
-    // Only a privileged process may raise the hard limit; others go up to it.
+    // First try to raise the hard limit too, which needs privileges. Otherwise settle for the existing hard
+    // limit.
     for hard in [hard.max(wanted), hard] {
         let raised = wanted.min(hard);
         if setrlimit(Resource::Nofile, Rlimit { current: Some(raised), maximum: Some(hard) }).is_ok() {

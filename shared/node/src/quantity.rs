@@ -11,7 +11,7 @@ pub struct Duration(pub Nanos);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Size(pub u64);
 
-/// A share in thousandths: "5%" or "0.5%".
+/// A percentage such as "5%" or "0.5%", stored in thousandths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share(pub u32);
 
@@ -68,7 +68,7 @@ pub fn parse_share(text: &str) -> Result<u32, String> {
     per_mille.filter(|_| unit == "%").ok_or_else(refused)
 }
 
-/// Parses a decimal number into units of ten to the minus `decimals`: "12.5" with two decimals is 1250.
+/// Parses a decimal string into an integer scaled by 10^`decimals`: "12.5" with two decimals is 1250.
 pub fn parse_scaled(text: &str, decimals: u8) -> Result<i128, String> {
     let refused = || format!("\"{text}\" is not a number with at most {decimals} decimals, as in \"1250\"");
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));

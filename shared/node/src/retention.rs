@@ -1,4 +1,4 @@
-//! Removes files that a node keeps no longer, in a thread of its own.
+//! A background thread that removes files once their retention period has expired.
 
 use crate::process::lower_priority;
 use crate::{Started, health};
@@ -6,13 +6,13 @@ use std::io;
 use std::time::Duration;
 use wire::Nanos;
 
-/// How often old files are looked for.
+/// How often to check for expired files.
 const INTERVAL: Duration = Duration::from_secs(60);
 /// The `nice` value of the thread.
 const NICE: i32 = 15;
 
-/// Calls `remove` now and then with the time before which nothing is kept, until the shutdown. An error is no failure of the node:
-/// the files stay, and this is tried again.
+/// Starts a thread that periodically calls `remove` with the retention cutoff time, until shutdown. An error
+/// from `remove` is not fatal: the files stay and the removal is retried.
 ///
 /// # Errors
 /// The thread cannot be started.

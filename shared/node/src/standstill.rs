@@ -1,11 +1,11 @@
-//! Notices that a node stands still most of the time, in pauses too short for the failover timeout: a throttled container, a
-//! starved virtual machine. No I/O.
+//! Detects a node that is stalled most of the time, in pauses that are each too short to trigger a failover.
+//! This happens in a throttled container or a starved virtual machine. The module does no I/O.
 
 use wire::Nanos;
 
 /// The time over which pauses are added up.
 const WINDOW: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// A longer pause counts as this long, so that a single one decides nothing.
+/// Each pause is capped at this length, so that a single long one cannot mark the node as stalled.
 const LONGEST_PAUSE: Nanos = Nanos(WINDOW.0 / 4);
 
 /// Adds up how late a periodic task runs.
@@ -19,15 +19,18 @@ pub(crate) struct Standstill {
 }
 
 impl Standstill {
-    /// The task, due every `interval`, runs `gap` after its last run. `cpu_time` is that of its process, and is read once in a window.
+    /// Records that a task that is due every `interval` ran `gap` after its previous run. `cpu_time` returns
+    /// the process's CPU time and is called once per window.
     pub(crate) fn record(&mut self, gap: Nanos, interval: Nanos, cpu_time: impl FnOnce() -> Nanos) {
         let late = gap.since(interval).min(LONGEST_PAUSE);
         self.late = self.late.saturating_add(late);
         self.counted = self.counted.saturating_add(interval).saturating_add(late);
         if self.counted >= WINDOW {
-            // The gap between the two limits keeps the lead from changing back and forth.
+            // Hysteresis prevents leadership from flapping: a node becomes stalled above 3/4 of the window,
+            // and recovers at 1/2.
             let quarters = if self.stands_still { 2 } else { 3 };
-            // An overloaded node is late too, and so would be that of the next leader.
+            // Do not count time spent on the CPU as stalled. An overloaded node also runs late, but a new
+            // leader would be just as overloaded.
             let worked = cpu_time();
             let still = self.late.min(self.counted.since(worked.since(self.worked)));
             *self = Self { stands_still: 4 * still.0 > quarters * self.counted.0, worked, ..Self::default() };
@@ -45,7 +48,7 @@ mod tests {
 
     const INTERVAL: Nanos = Nanos::from_millis(5);
 
-    /// Five seconds in which the node alternately runs and stands still for these milliseconds.
+    /// Simulates five seconds in which the node alternately runs for `runs` ms and stalls for `stands` ms.
     fn run(standstill: &mut Standstill, runs: u64, stands: u64) -> bool {
         for _ in 0..5_000 / (runs + stands) {
             (1..runs / 5).for_each(|_| standstill.record(INTERVAL, INTERVAL, Nanos::default));

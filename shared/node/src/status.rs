@@ -1,8 +1,8 @@
-//! What the nodes of a cluster report of themselves: sent to the status group at an interval, and received
-//! from it.
+//! Publishes and receives the periodic status reports that nodes send to the status group.
 //!
-//! A report has two datagrams. [`Status`] is bincode, and its shape is fixed: nodes and consoles of different
-//! releases work together. The fields of a [`Supplement`] travel by name, so a release can add one.
+//! A report consists of two datagrams. [`Status`] is encoded with bincode, and its layout is frozen so that
+//! nodes and consoles of different releases interoperate. A [`Supplement`] is encoded as JSON with named
+//! fields, so a release can add more.
 
 use crate::disk::DiskUsage;
 use crate::health::{self, Health};
@@ -18,26 +18,28 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::sync::Arc;
 use wire::{Epoch, Nanos, NodeId, Position, Rules};
 
-/// Time between two supplements: shorter than `lockstep status --once` listens.
+/// The resend interval for an unchanged supplement. It must be shorter than the time for which
+/// `lockstep status --once` listens.
 const SUPPLEMENT_INTERVAL: Nanos = Nanos::from_millis(400);
 
-/// Stands where a status has its cluster. No cluster has this number.
+/// Marks a datagram as a supplement. It occupies the position of a status's cluster id, and no cluster has
+/// this id.
 const SUPPLEMENT_MARK: u64 = 0;
-/// The most bytes of a problem's text.
+/// The maximum length of a problem's description, in bytes.
 const MAX_PROBLEM_BYTES: usize = 400;
 
-/// Sends a node's status to the cluster, at its interval.
+/// Periodically sends a node's status to the cluster.
 #[derive(Debug)]
 pub struct StatusPublisher<S = DatagramSocket> {
     cluster: u64,
     node: NodeId,
     process: u32,
     interval: Nanos,
-    /// The newest rules of this build.
+    /// The newest rules version that this build supports.
     known_rules: Rules,
     due: Nanos,
     sender: MulticastSender<S>,
-    /// The health of this process, if the process is this node alone.
+    /// The node's health record. If `None`, no supplements are sent.
     health: Option<&'static Health>,
     attested: Option<Position>,
     active_rules: Option<Rules>,
@@ -51,23 +53,23 @@ pub struct StatusPublisher<S = DatagramSocket> {
     supplement_due: Nanos,
 }
 
-/// The part of a status that a node's core knows.
+/// The part of a status that the node's state machine supplies.
 #[derive(Clone, Debug)]
 pub struct StatusReport {
     /// The epoch that the node follows.
     pub epoch: Epoch,
-    /// The last position that it has stamped, executed, written or seen.
+    /// The last position that the node has sequenced, executed, written or seen, depending on its role.
     pub position: Position,
-    /// How many messages of its streams are known to exist and have not arrived.
+    /// The number of stream messages that the node knows to exist but has not received.
     pub lag: u64,
-    /// Counters of the streams that it receives.
+    /// Counters for the streams that the node receives.
     pub traffic: Traffic,
-    /// The fields of its role.
+    /// The role-specific fields.
     pub detail: Detail,
 }
 
 impl StatusPublisher {
-    /// Opens the sender of this node.
+    /// Opens the status publisher for `node`.
     pub fn open(configuration: &Configuration, node: &NodeEntry) -> Result<Self, BusError> {
         let sender = configuration.multicast_sender(node, configuration.streams.status)?;
         let (cluster, process) = (configuration.cluster_id(), health::current().process());
@@ -81,7 +83,7 @@ impl StatusPublisher {
 }
 
 impl<S: Socket> StatusPublisher<S> {
-    /// Sends through this socket, every `interval`.
+    /// Creates a publisher that sends through `sender` every `interval`.
     pub fn new(
         cluster: u64,
         node: NodeId,
@@ -182,7 +184,7 @@ impl<S: Socket> StatusPublisher<S> {
         self.active_rules = Some(rules);
     }
 
-    /// Sets how full the limits of this engine are, for the next supplement and for the metrics.
+    /// Sets the utilization of this engine's limits, for the next supplement and the metrics.
     pub fn set_limits(&mut self, limits: impl IntoIterator<Item = LimitUsage>) {
         self.limits.clear();
         self.limits.extend(limits);
@@ -191,14 +193,14 @@ impl<S: Socket> StatusPublisher<S> {
         }
     }
 
-    /// Sets by how much the log's last time stamp is ahead of the present.
+    /// Sets how far the log's last timestamp is ahead of the current time.
     pub fn set_log_ahead(&self, ahead: Nanos) {
         if let Some(health) = self.health {
             health.set_log_ahead(ahead);
         }
     }
 
-    /// Sets the number of client order ids that were used on this trading day, for the metrics.
+    /// Sets the number of client order ids that count against `engine.names`, for the metrics.
     pub fn set_client_order_ids(&self, used: u64) {
         if let Some(health) = self.health {
             health.set_client_order_ids(used);
@@ -218,7 +220,7 @@ impl<S: Socket> StatusPublisher<S> {
         self.tables.extend(tables);
     }
 
-    /// Sends the supplement: at once if it has changed, else at its interval.
+    /// Sends the supplement if it has changed or its resend interval has elapsed.
     fn send_supplement(&mut self, now: Nanos, supplement: Supplement) {
         if self.last_supplement.as_ref() == Some(&supplement) && now < self.supplement_due {
             return;
@@ -272,10 +274,10 @@ impl StatusSubscription {
         Ok(Self { cluster: configuration.cluster_id(), socket })
     }
 
-    /// Passes on every status that has arrived. Returns the number of datagrams.
+    /// Calls `on_status` for every status received. Returns the number of datagrams read.
     ///
     /// # Errors
-    /// The socket fails, and would fail again.
+    /// The socket has failed permanently.
     pub fn poll(&mut self, on_status: &mut dyn FnMut(&Status)) -> io::Result<usize> {
         let (cluster, mut work) = (self.cluster, 0);
         loop {
@@ -293,7 +295,7 @@ impl StatusSubscription {
         }
     }
 
-    /// Adds the descriptor to wait for.
+    /// Appends the file descriptor to poll to `out`.
     pub fn descriptors(&self, out: &mut Vec<RawFd>) {
         out.push(self.socket.as_raw_fd());
     }
@@ -305,26 +307,27 @@ impl AsRawFd for StatusSubscription {
     }
 }
 
-/// How full one of the engines' limits is.
+/// The utilization of one engine limit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LimitUsage {
-    /// Its name in the configuration.
+    /// The limit's name in the configuration.
     pub name: Cow<'static, str>,
-    /// How much is used. Where the limit is for numbers: one more than the highest number in use.
+    /// The amount in use. For a limit on ids, this is the highest id in use plus one.
     pub used: u32,
-    /// Its value.
+    /// The limit itself.
     pub value: u32,
 }
 
-/// The nodes that vote, whatever the configuration says.
+/// The cluster's actual voting membership, which may differ from the configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Voters {
-    /// The loggers of the last started epoch.
+    /// The voting loggers of the most recently started epoch.
     pub loggers: Vec<NodeId>,
-    /// The supervisors of the control log.
+    /// The voting members of the supervisors' Raft group.
     pub supervisors: Vec<NodeId>,
-    /// The nodes that operators have removed. One that is among the others has not lost its vote yet.
+    /// The nodes that operators have removed. A node that is also in `loggers` or `supervisors` has not lost
+    /// its vote yet.
     pub removed: Vec<NodeId>,
 }
 
@@ -339,16 +342,16 @@ impl Voters {
 /// The last attempt to connect to another host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TcpLink {
-    /// The node that probes for that host.
+    /// The probing node of the target host.
     pub to: NodeId,
     /// The round trip in microseconds; `None` if the attempt failed.
     pub micros: Option<u32>,
 }
 
-/// What a node reports in addition to its [`Status`].
+/// The extensible part of a status report, sent in addition to the [`Status`].
 ///
-/// A reader takes the fields that it knows, and has the default for those that are missing. A release without
-/// supplements drops them unread.
+/// Readers ignore unknown fields and use defaults for missing ones. Releases that predate supplements discard
+/// the whole datagram.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Supplement {
@@ -356,50 +359,55 @@ pub struct Supplement {
     pub cluster: u64,
     /// The node.
     pub node: NodeId,
-    /// Its process.
+    /// Identifies this run of the node: its PID and in-process restart count.
     pub process: u32,
-    /// The version of its program.
+    /// The node's software version.
     pub version: String,
-    /// The latest version of the exchange's rules that its program knows.
+    /// The newest rules version that the node's software supports.
     pub rules: Rules,
-    /// An engine: the rules under which it executes commands. Releases that know at most rules 5 do not report them.
+    /// Engines only: the active rules version. Not reported by releases that support only rules up to
+    /// version 5.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub active_rules: Option<Rules>,
-    /// What keeps the node from its work though it runs, in words for the operator.
+    /// Operator-facing descriptions of the problems that prevent the node from working.
     pub problems: Vec<String>,
-    /// An engine: the last position at which another one had the same digest.
+    /// Engines only: the last position at which another engine had the same digest.
     pub attested: Option<Position>,
-    /// A logger: whether it votes in its present incarnation, as far as it knows.
+    /// Loggers only: whether the current incarnation is a voter, as far as the logger knows.
     pub votes: Option<bool>,
-    /// An engine: how full its limits are.
+    /// Engines only: the utilization of each limit.
     pub limits: Vec<LimitUsage>,
-    /// An engine: how full its tables are that have no limit of their own.
+    /// Engines only: the utilization of the tables that have no configurable limit of their own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tables: Vec<LimitUsage>,
     /// The memory that the node could still use, in bytes, if that is known.
     pub free_memory: Option<u64>,
-    /// What the node's files take, once it is known.
+    /// The node's disk usage, once the first scan has finished.
     pub disk_usage: Option<DiskUsage>,
-    /// By how many milliseconds its host's clock is ahead of a majority of the loggers' hosts, if they agree on a time.
+    /// How far the host's clock is ahead of the majority of the loggers' hosts, in milliseconds. `None` if no
+    /// majority agrees on the time.
     pub clock_offset_ms: Option<i64>,
-    /// The leading sequencer: by how many whole seconds the log's last time stamp is ahead of the present.
+    /// Leading sequencer only: how far the log's last timestamp is ahead of the current time, in whole
+    /// seconds.
     pub log_ahead_s: u64,
-    /// A supervisor: the voters. Releases that cannot remove a voter do not report them.
+    /// Supervisors only: the voting membership. Not reported by releases that cannot remove a voter.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub voters: Option<Voters>,
-    /// A supervisor: what tells this cluster from others of its name. Releases that do not report it know only the name.
+    /// Supervisors only: the id that distinguishes this cluster from others with the same name. Releases that
+    /// do not report it identify a cluster by name alone.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub instance: Option<u64>,
-    /// A node that probes for its host: the hosts whose datagrams arrive.
+    /// Probing nodes only: the hosts whose UDP probes arrive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub udp: Option<Vec<Link>>,
-    /// A supervisor that probes for its host: its connections to other hosts.
+    /// Probing supervisors only: the results of connecting to the other hosts over TCP.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tcp: Vec<TcpLink>,
 }
 
 impl Supplement {
-    /// The supplement of a process of this release.
+    /// Creates a supplement with this build's version, the given problems, and defaults for the optional
+    /// fields.
     #[must_use]
     pub fn new(cluster: u64, node: NodeId, process: u32, rules: Rules, problems: &[String]) -> Self {
         let problems = problems.iter().map(|problem| truncated(problem).to_owned());
@@ -414,11 +422,11 @@ impl Supplement {
         }
     }
 
-    /// Its datagram. Problems that do not fit are left out, the last ones first, and then the links and what the files take. The
-    /// first problem goes last.
+    /// Encodes the supplement as one datagram. Until it fits, fields are dropped in this order: all problems
+    /// but the first (last one first), links, tables, disk usage, limits, and finally the first problem.
     ///
     /// # Errors
-    /// It does not fit a datagram even without them.
+    /// The supplement is too large even without those fields.
     pub fn encode(&self) -> Result<Vec<u8>, ControlError> {
         let mut supplement = self.clone();
         loop {
@@ -447,7 +455,7 @@ impl Supplement {
     }
 }
 
-/// The first [`MAX_PROBLEM_BYTES`] of a text, cut between two characters.
+/// Truncates a string to at most [`MAX_PROBLEM_BYTES`], at a character boundary.
 fn truncated(text: &str) -> &str {
     let end = (0..=MAX_PROBLEM_BYTES.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
     &text[..end.unwrap_or(0)]
@@ -528,7 +536,7 @@ mod tests {
         };
         assert_eq!(Supplement::decode(&control::encode(&status).unwrap()), None);
         let supplement = Supplement::new(7, NodeId(1), 1, wire::Rules(7), &[]).encode().unwrap();
-        // A release without supplements looks at the cluster's number first.
+        // A release that predates supplements checks the cluster id first, and so discards this datagram.
         assert!(control::decode::<Status>(&supplement).map_or(true, |read| read.cluster == SUPPLEMENT_MARK));
     }
 }

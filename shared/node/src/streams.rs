@@ -1,7 +1,12 @@
-//! The cluster's streams and sockets, opened by its configuration: who sends where, and who repairs gaps.
+//! Opens the cluster's streams and sockets from the configuration. This module determines where each role
+//! sends and which nodes serve its retransmit requests.
 //!
-//! A stream opens muted and without a session: a publication sends nothing and a subscription takes nothing
-//! until it begins the session of an epoch.
+//! Gateways send commands to a sequencer, which publishes the sequenced stream, and engines publish the event
+//! stream. These three streams are numbered, and gaps in them are filled by retransmission. Acknowledgements,
+//! heartbeats and control messages are plain datagrams that may be lost.
+//!
+//! A stream opens muted and without a MoldUDP64 session: a publication sends nothing and a subscription
+//! accepts nothing until the node begins the session of an epoch.
 
 use crate::configuration::Durability;
 use crate::{Configuration, ControlGroup, NodeEntry, health};
@@ -16,8 +21,8 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use wire::Epoch;
 
-/// Sends datagrams to a multicast group. They have no numbers, are not kept and are not repaired: a message
-/// that must arrive is sent repeatedly.
+/// Sends best-effort datagrams to a multicast group, without sequence numbers or retransmission. The caller
+/// must repeat a message that has to arrive.
 #[derive(Debug)]
 pub struct MulticastSender<S = DatagramSocket> {
     socket: S,
@@ -27,12 +32,13 @@ pub struct MulticastSender<S = DatagramSocket> {
 }
 
 impl<S: Socket> MulticastSender<S> {
-    /// Sends through this socket to this group.
+    /// Creates a sender to `group` that uses `socket`.
     pub fn new(socket: S, group: SocketAddr) -> Self {
         Self { socket, group, carrier: None }
     }
 
-    /// Its datagrams leave with those that wait for this other group, if there are any ([`Bundling::Join`]).
+    /// Makes this sender piggyback its datagrams on a pending bundle for the `carrier` group, if there is one
+    /// ([`Bundling::Join`]).
     #[must_use]
     pub fn joining(self, carrier: SocketAddrV4) -> Self {
         Self { carrier: Some(carrier.into()), ..self }
@@ -41,7 +47,7 @@ impl<S: Socket> MulticastSender<S> {
     /// Sends one datagram to the group.
     ///
     /// # Errors
-    /// Only those that no retry would cure, such as a datagram longer than the interface takes.
+    /// Only permanent errors are returned, such as a datagram that is too large for the interface.
     pub fn send(&mut self, bytes: &[u8]) -> io::Result<SendOutcome> {
         match self.carrier {
             Some(carrier) => self.socket.send_bundled(bytes, self.group, Bundling::Join(carrier)),
@@ -49,7 +55,8 @@ impl<S: Socket> MulticastSender<S> {
         }
     }
 
-    /// The same, together with others of this thread's cycle in a datagram of up to `max_len` bytes.
+    /// Like `send`, but bundles the message with others from the thread's current cycle into a datagram of up
+    /// to `max_len` bytes.
     pub(crate) fn send_with_others(&mut self, bytes: &[u8], max_len: usize) -> io::Result<SendOutcome> {
         self.socket.send_bundled(bytes, self.group, Bundling::Wait { max_len })
     }
@@ -62,14 +69,15 @@ pub struct SessionNames {
     pub tag: [u8; 3],
 }
 
-/// An engine keeps fewer events than `rings.events` if they are longer than this on average, as compact ones are.
+/// The average bytes per event that an engine budgets for its retransmission buffer. If events are larger, as
+/// compact events are, it retains fewer than `rings.events`.
 const MEAN_EVENT_BYTES: usize = 1 << 10;
 
 impl SessionNames {
-    /// The session of a stream in an epoch. Epoch 0 is never granted, and stands for no session yet.
+    /// The MoldUDP64 session of a stream in an epoch. Epoch 0 is never granted and means "no session yet".
     ///
     /// # Panics
-    /// If the epoch does not fit six base-36 digits: it does for sixty years of a failover a second.
+    /// If the epoch exceeds six base-36 digits, which would take sixty years at one failover per second.
     #[must_use]
     pub fn of(self, stream: StreamKind, epoch: Epoch) -> Session {
         self.numbered(stream, epoch.0)
@@ -104,9 +112,9 @@ impl Configuration {
         SocketOptions { listen: self.listen_host(node), ..self.options_at(self.interface_of(node)) }
     }
 
-    /// The options of the sockets of a program that is no node. It uses the given interface, else the
-    /// configured one, else that of the nodes if all have the same, else the one through which the kernel
-    /// routes the group.
+    /// The socket options for a program that is not a node, such as the console. The interface is, in order
+    /// of preference: the argument, the configured one, the address that all nodes share, or the one through
+    /// which the kernel routes the group.
     #[must_use]
     pub fn console_options(&self, interface: Option<Ipv4Addr>) -> SocketOptions {
         let common_host = || {
@@ -130,7 +138,7 @@ impl Configuration {
         }
     }
 
-    /// When a receiver asks for missing messages.
+    /// The receivers' settings for reordering and retransmit requests.
     #[must_use]
     pub fn gap(&self) -> GapConfig {
         GapConfig {
@@ -153,13 +161,13 @@ impl Configuration {
         }
     }
 
-    /// The names of the cluster's sessions.
+    /// The generator of the cluster's MoldUDP64 session names.
     #[must_use]
     pub fn session_names(&self) -> SessionNames {
         SessionNames { tag: self.tag }
     }
 
-    /// A publication, muted until it begins a session.
+    /// Opens a publication, which stays muted until it begins a session.
     fn publication(
         &self,
         transport: &GroupTransport,
@@ -175,7 +183,8 @@ impl Configuration {
             options: self.socket_options(node),
             publisher: PublisherConfig {
                 ring,
-                // Commands must stay until they are committed. Events are also in the loggers' journals.
+                // Cap the buffer's bytes only for events, which the loggers' journals can also supply.
+                // Commands must be retained until they commit.
                 max_long_bytes: if stream == StreamKind::Events {
                     ring * MEAN_EVENT_BYTES
                 } else {
@@ -192,7 +201,7 @@ impl Configuration {
         Ok(publication)
     }
 
-    /// The sequenced stream, for a sequencer.
+    /// Opens a sequencer's publication of the sequenced stream.
     pub fn publish_sequenced(&self, node: &NodeEntry) -> Result<MulticastPublication, BusError> {
         let (transport, group) = (&self.network.carrier, self.streams.sequenced);
         let mut publication =
@@ -201,7 +210,8 @@ impl Configuration {
         Ok(publication)
     }
 
-    /// A sequencer's frames wait for the acknowledgement of a logger that gives it in the same cycle of their thread.
+    /// Decides whether a sequencer holds its frames back so that a logger's acknowledgement can share their
+    /// datagram. It does so only if a logger on the same thread will acknowledge them within the same cycle.
     #[must_use]
     pub fn bundling_of_frames(&self, sequencer: &NodeEntry) -> Option<Bundling> {
         let thread =
@@ -212,16 +222,17 @@ impl Configuration {
         waits.then_some(Bundling::Wait { max_len: self.network.max_datagram })
     }
 
-    /// The events stream, for an engine.
+    /// Opens an engine's publication of the event stream.
     pub fn publish_events(&self, node: &NodeEntry) -> Result<MulticastPublication, BusError> {
         let (transport, group) = (&self.network.carrier, self.streams.events);
         self.publication(transport, node, group, StreamKind::Events, self.rings.events)
     }
 
-    /// The commands of a gateway. They go to the first sequencer until the gateway sets another destination.
+    /// Opens a gateway's command stream. Commands go to the first configured sequencer until the gateway sets
+    /// another destination.
     pub fn publish_commands(&self, node: &NodeEntry) -> Result<MulticastPublication, BusError> {
         let to = self.sequencer().commands.expect("validated: every sequencer has an address for commands");
-        // Commands go to one receiver, so they are datagrams even where Aeron carries the multicast streams.
+        // Commands have a single receiver, so they use plain UDP even if Aeron carries the multicast streams.
         self.publication(&GroupTransport::Multicast, node, to, StreamKind::Commands, self.rings.commands)
     }
 
@@ -233,20 +244,22 @@ impl Configuration {
         Ok(socket)
     }
 
-    /// The socket on which a logger receives repair requests.
+    /// Opens the socket on which a logger receives retransmit requests.
     pub fn receive_repair_requests(&self, node: &NodeEntry) -> Result<DatagramSocket, BusError> {
         let mut socket = DatagramSocket::bind(node.address, &self.socket_options(node))?;
         socket.set_faults(self.faults_of(node, 2));
         Ok(socket)
     }
 
-    /// The sequenced stream, for a receiver. Gaps are repaired by the sequencers, then by the loggers.
+    /// Subscribes to the sequenced stream. Retransmit requests go to the sequencers first, then to the
+    /// loggers.
     pub fn follow_sequenced(&self, node: &NodeEntry) -> Result<MulticastSubscription, BusError> {
         let sources = self.nodes_of(Role::Sequencer).chain(self.nodes_of(Role::Logger));
         self.subscription(node, self.streams.sequenced, StreamKind::Sequenced, sources, 4)
     }
 
-    /// The events stream, for a receiver. Gaps are repaired by the engines, then by the loggers.
+    /// Subscribes to the event stream. Retransmit requests go to the engines first, then to the loggers that
+    /// keep events.
     pub fn follow_events(&self, node: &NodeEntry) -> Result<MulticastSubscription, BusError> {
         let sources = self.nodes_of(Role::Engine).chain(self.event_loggers());
         self.subscription(node, self.streams.events, StreamKind::Events, sources, 6)
@@ -260,28 +273,28 @@ impl Configuration {
         Ok(group.with_health(health::current()))
     }
 
-    /// The loggers' acknowledgements, for a receiver.
+    /// Subscribes to the loggers' acknowledgements.
     pub fn follow_acks(&self, node: &NodeEntry) -> Result<DatagramSocket, BusError> {
         self.join(node, self.streams.acks, 10)
     }
 
-    /// The acknowledgements of a logger. It does not join the group: each member on the host makes sending
-    /// more expensive.
+    /// Opens a logger's sender for acknowledgements. The logger does not subscribe to the group, because each
+    /// local member makes sending more expensive.
     pub fn publish_acks(&self, node: &NodeEntry) -> Result<MulticastSender, BusError> {
         Ok(self.multicast_sender(node, self.streams.acks)?.joining(self.streams.sequenced))
     }
 
-    /// The hot engine's heartbeats, for a standby engine.
+    /// Subscribes a standby engine to the hot engine's heartbeats.
     pub fn follow_heartbeats(&self, node: &NodeEntry) -> Result<DatagramSocket, BusError> {
         self.join(node, self.streams.engines, 12)
     }
 
-    /// The heartbeats of an engine.
+    /// Opens an engine's sender for heartbeats.
     pub fn publish_heartbeats(&self, node: &NodeEntry) -> Result<MulticastSender, BusError> {
         self.multicast_sender(node, self.streams.engines)
     }
 
-    /// Sends from this node to a group.
+    /// Opens a best-effort sender from `node` to `group`.
     pub fn multicast_sender(
         &self,
         node: &NodeEntry,

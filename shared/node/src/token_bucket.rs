@@ -1,4 +1,4 @@
-//! A rate limit, in integers and virtual time.
+//! A rate limiter. It uses only integer arithmetic and takes the time as an argument, so it is deterministic.
 
 use wire::Nanos;
 
@@ -18,7 +18,7 @@ pub struct TokenBucket {
 const TOKEN: u64 = Nanos::SECOND.0;
 
 impl TokenBucket {
-    /// A full bucket: it holds the tokens of one second.
+    /// Creates a full bucket, which holds one second's worth of tokens.
     #[must_use]
     pub const fn full(rate: u32) -> Self {
         Self { rate, level: rate as u64 * TOKEN, at: Nanos(0) }
@@ -26,7 +26,7 @@ impl TokenBucket {
 
     fn refill(&mut self, now: Nanos) {
         let passed = now.since(self.at).0.min(Nanos::SECOND.0);
-        // One second fills an empty bucket, so no number here comes near the end of a u64.
+        // One second fills an empty bucket, so `passed` is capped at that and the arithmetic cannot overflow.
         let most = u64::from(self.rate) * TOKEN;
         self.level = (self.level + passed * u64::from(self.rate)).min(most);
         self.at = self.at.max(now);
@@ -49,7 +49,7 @@ impl TokenBucket {
         self.at.saturating_add(Nanos(missing)).since(now)
     }
 
-    /// Whether the bucket is full, so that a new one would serve as well.
+    /// Whether the bucket is full and therefore equivalent to a new one.
     #[must_use]
     pub fn is_full(&self, now: Nanos) -> bool {
         let mut filled = *self;
@@ -83,8 +83,8 @@ mod tests {
             let (mut now, mut taken) = (1_000_000_000_000, Vec::<(u64, u64)>::new());
             for (passes, messages) in steps {
                 now += passes;
-                // For each interval that ends now: a full bucket and the tokens added since, less those
-                // taken.
+                // Each interval that ends now bounds the level: a full bucket, plus the refill, minus the
+                // tokens taken.
                 let least = taken.iter().enumerate().map(|(from, (began, _))| {
                     let spent: u64 = taken[from..].iter().map(|(_, messages)| messages).sum();
                     let came = u64::from(rate) * (TOKEN + (now - began));

@@ -1,8 +1,7 @@
-//! Addresses as they are written: a number of IPv4 or IPv6 or a name, and a port.
+//! Parses and resolves configured addresses: an IPv4 address, IPv6 address or host name, plus a port.
 //!
-//! [`super::host_names`] follows the addresses of names.
-//! The cluster's own streams are IPv4 multicast, so `address` and `commands` are IPv4.
-//! Listeners for clients take either family.
+//! The cluster's own streams use IPv4 multicast, so `address` and `commands` must be IPv4. Client listeners
+//! may use either family. [`super::host_names`] re-resolves host names at run time.
 
 use super::Listeners;
 use super::raw;
@@ -35,21 +34,21 @@ impl fmt::Display for HostPort {
     }
 }
 
-/// The words of an error that a name server causes, not the file.
+/// The phrase that marks an error message as a DNS failure, as opposed to a mistake in the file.
 pub(super) const UNRESOLVED: &str = "cannot be resolved";
 
 impl super::ConfigurationError {
-    /// Whether a name could not be looked up. The same file may work a moment later.
+    /// Whether the error is a failed host name lookup, in which case a retry with the same file may succeed.
     #[must_use]
     pub fn is_unresolved_name(&self) -> bool {
         matches!(self, Self::Refused { reason, .. } if reason.contains(UNRESOLVED))
     }
 }
 
-/// Finds the addresses of a name.
+/// A function that resolves a host name.
 pub(super) type Lookup<'a> = &'a dyn Fn(&str) -> io::Result<Vec<IpAddr>>;
 
-/// Asks the system: `/etc/hosts`, then the name servers.
+/// Resolves a host name with the system resolver: `/etc/hosts`, then DNS.
 pub(super) fn look_up(name: &str) -> io::Result<Vec<IpAddr>> {
     Ok((name, 0).to_socket_addrs()?.map(|address| address.ip()).collect())
 }
@@ -103,12 +102,12 @@ impl<'de> Deserialize<'de> for HostPort {
 }
 
 impl HostPort {
-    /// Whether it is written as a name.
+    /// Whether the host is a name rather than an IP address.
     pub(super) fn is_name(&self) -> bool {
         matches!(self.host, Host::Name(_))
     }
 
-    /// The address, in the family that the streams need.
+    /// Resolves the address and requires it to be IPv4, as the cluster's streams do.
     pub(super) fn ipv4(&self, look_up: Lookup<'_>) -> Result<SocketAddrV4, String> {
         match self.any(look_up)? {
             SocketAddr::V4(address) => Ok(address),
@@ -119,7 +118,7 @@ impl HostPort {
         }
     }
 
-    /// The address. A name with addresses of both families means the IPv4 one.
+    /// Resolves the address in either family. IPv4 is preferred if the host name has both.
     pub(super) fn any(&self, look_up: Lookup<'_>) -> Result<SocketAddr, String> {
         let name = match &self.host {
             Host::Number(number) => return Ok(SocketAddr::new(*number, self.port)),
@@ -182,7 +181,8 @@ impl NodeAddresses {
     }
 }
 
-/// The IPv4 address at which a listener takes clients, if it does. `[::]` takes those of both families.
+/// The IPv4 address at which a listener accepts clients, if any. `[::]` is dual-stack, so it maps to
+/// `0.0.0.0`.
 pub(super) fn ipv4_of(listener: Option<SocketAddr>) -> Option<SocketAddrV4> {
     match listener? {
         SocketAddr::V4(address) => Some(address),

@@ -1,11 +1,11 @@
-//! The rules of the archive and of backups, and of the time for which nodes keep what they can do without.
+//! Validates the `[archive]` and `[backup]` sections, including retention periods.
 
 use super::raw::{File, Kept};
 use super::source::SourceFile;
 use super::{Archive, BackupSchedule, ConfigurationError};
 use wire::Nanos;
 
-/// The shortest time: the present trading day and the one before stay in any time zone.
+/// The minimum retention period. It covers the current and the previous trading day in any time zone.
 const MIN_KEPT: Nanos = Nanos(48 * 3_600 * Nanos::SECOND.0);
 
 pub(super) fn archive(source: &SourceFile<'_>, file: &File) -> Result<Archive, ConfigurationError> {

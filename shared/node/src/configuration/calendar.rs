@@ -1,4 +1,4 @@
-//! The rules of the trading calendar, and of the hours and resets of FIX sessions.
+//! Validates the trading calendar, and the hours and sequence number resets of FIX sessions.
 
 use super::ConfigurationError;
 use super::raw::{self, File};
@@ -17,7 +17,8 @@ pub(super) fn calendar(
     let raw::Calendar { zone, weekdays, holidays, half_days, .. } = raw.get_ref();
     let refused = |reason: String| source.error_at(raw, format!("[calendar]: {reason}"));
     let mut hours = trading_hours(raw.get_ref());
-    // The end of the day uncrosses a closing auction that still runs, so by default it leaves time for the longest one.
+    // The end of day forces a closing auction that is still running to uncross. So the default end of day
+    // leaves time for the longest possible auction.
     let delay = controls.values().map(PriceControls::longest_delay).max();
     if let Some(delay) =
         delay.filter(|_| hours.closing_auction.is_some() && raw.get_ref().end_of_day.is_none())
@@ -61,7 +62,7 @@ fn trading_hours(raw: &raw::Calendar) -> TradingHours {
 }
 
 impl raw::HalfDay {
-    /// The hours of this day: its own times, and those of ordinary days for the rest.
+    /// The hours of this half day. Times that it does not set are derived from the ordinary hours.
     fn hours(&self, ordinary: &TradingHours) -> TradingHours {
         let moved = match self.close {
             None => *ordinary,
@@ -78,7 +79,7 @@ impl raw::HalfDay {
     }
 }
 
-/// The schedule of a session: its own keys, and those of `[fix]` for the rest.
+/// Builds a session's schedule. Keys that the session does not set fall back to `[fix]`.
 pub(super) fn schedule(file: &File, session: &raw::Session) -> Result<SessionSchedule, String> {
     let (own, all) = (session.schedule(), file.fix.schedule());
     let written = own.reset.or(all.reset);
@@ -113,7 +114,7 @@ fn session_hours(
     all: raw::Schedule<'_>,
 ) -> Result<Option<SessionHours>, String> {
     let end = own.end.or(all.end);
-    // If the session names days itself, those of `[fix]` do not count.
+    // A session that sets its own days overrides all the day keys of `[fix]`.
     let days = if own.weekdays.is_some() || own.start_day.is_some() { own } else { all };
     let end_day = own.end_day.or(days.end_day);
     let Some(start) = own.start.or(all.start) else {

@@ -1,7 +1,8 @@
-//! Compares the configuration with what the log defines: contradictions, differences and new entries.
+//! Compares the configuration file with the reference data in the log, and finds contradictions, differences
+//! and new entries.
 //!
-//! A sequencer runs this comparison whenever it takes the lead, and nothing is sequenced meanwhile. So each
-//! entry is looked up in an index: searching the log's entries for each one would stall a large market.
+//! A sequencer runs this comparison whenever it becomes leader, and sequences nothing in the meantime.
+//! Entries are therefore looked up in indexes: a linear search for each one would stall a large market.
 
 use super::{AccountEntry, Configuration, CurrencyEntry, Definitions, SessionEntry};
 use crate::FoundingCommand;
@@ -29,14 +30,14 @@ pub enum Entry {
     Engine,
 }
 
-/// An entry that differs from the log.
+/// A configuration entry that disagrees with the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contradiction {
     /// The entry.
     pub entry: Entry,
-    /// The entry as people find it in the file, as in `[[session]] "CLIENT1"`.
+    /// A label that identifies the entry in the file, such as `[[session]] "CLIENT1"`.
     pub name: String,
-    /// The value in the configuration, and the one in the log.
+    /// A message that gives the configured value and the log's value.
     pub what: String,
     /// What the operator can do.
     pub remedy: String,
@@ -48,14 +49,14 @@ impl fmt::Display for Contradiction {
     }
 }
 
-/// An entry that the log does not know yet.
+/// A configuration entry that is not yet defined in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Addition {
     /// The entry.
     pub entry: Entry,
-    /// The entry as people find it in the file.
+    /// A label that identifies the entry in the file.
     pub name: String,
-    /// The commands that define it, with the money, shares and rights that it begins with.
+    /// The commands that define the entry, including its initial money, shares, limits and permissions.
     pub commands: Vec<FoundingCommand>,
     /// The arguments of `lockstep define` that send these commands.
     pub define: String,
@@ -64,15 +65,16 @@ pub struct Addition {
 /// The result of comparing the configuration with the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// Entries that must be mistakes. A session that contradicts the log is refused; for all others the log's
-    /// value counts.
+    /// Mismatches that can only be mistakes. A session that contradicts the log is rejected. For all other
+    /// entries, the log's value applies.
     pub contradictions: Vec<Contradiction>,
-    /// Values that operators may change in the log or in the file. The log's value counts until they do.
+    /// Mismatches in values that operators may change. The log's value applies until an operator brings the
+    /// log and the file into line.
     pub differences: Vec<Contradiction>,
-    /// New entries. Each refers only to entries of the log or to earlier ones.
+    /// New entries in dependency order: each refers only to entries in the log or earlier in this list.
     pub additions: Vec<Addition>,
-    /// Sessions whose CompID the log does not hold, or holds as it was before a permitted change. The log
-    /// keeps CompIDs from rules version 2 on.
+    /// Commands that record the CompIDs that are missing from the log or have been legitimately renamed. The
+    /// log stores CompIDs since rules version 2.
     pub names: Vec<NameSession>,
 }
 
@@ -107,7 +109,8 @@ impl Configuration {
         found
     }
 
-    /// A higher value in the file has no effect on a running exchange. A lower one only says with what it was founded.
+    /// Reports limits that are higher in the file than in the log, because editing the file does not raise
+    /// them in a running exchange. A lower value in the file is just the initial limit and is not reported.
     fn compare_engine_limits(&self, log: &Definitions, found: &mut Comparison) {
         for limit in EngineLimit::ALL {
             let (name, configured) = (limit.name(), self.engine.get(limit));
@@ -192,8 +195,8 @@ impl Configuration {
     }
 
     fn compare_instruments(&self, log: &Definitions, found: &mut Comparison) {
-        // The log's code is right for both: a currency with another id in the file is a contradiction of its
-        // own.
+        // Use the log's currency codes for both sides of the comparison. A currency that has a different id
+        // in the file is reported separately.
         let code = |id: CurrencyId, log: &Definitions| match log.currencies.get(&id) {
             Some((code, _)) => code.to_string(),
             None => id.to_string(),
@@ -238,7 +241,8 @@ impl Configuration {
                 continue;
             }
             let configured = self.market_terms(terms);
-            // A sequencer knows no attachments of the commands since its snapshot.
+            // A sequencer does not see the attachments of commands after its snapshot, so it may lack an
+            // instrument's extended terms. Skip the comparison in that case.
             let is_plain = !self.extensions.markets.contains_key(&id);
             let Some(defined) =
                 log.markets.get(&id).copied().or_else(|| is_plain.then(|| MarketTerms::of(known)))
@@ -290,8 +294,9 @@ impl Configuration {
         }
     }
 
-    /// Why this session cannot be the one with the same id in the log, if so. Its client would trade for
-    /// another participant, and would receive that participant's reports.
+    /// Returns the contradiction if the configured session cannot be the session with the same id in the log.
+    /// If such a session were admitted, its client would trade for another participant and receive that
+    /// participant's reports.
     #[must_use]
     pub fn contradiction(&self, entry: &SessionEntry, log: &Definitions) -> Option<Contradiction> {
         let SessionEntry { id, comp_id, participant, .. } = entry;
@@ -337,7 +342,8 @@ impl Configuration {
         }
     }
 
-    /// A session that the participant has in the log and not in the file: probably the one that is meant.
+    /// Suggests the id that the operator probably meant: a session that belongs to the participant in the log
+    /// but not in the file.
     fn probable_id(&self, entry: &SessionEntry, log: &Definitions) -> Option<SessionId> {
         let theirs = log.sessions.iter().filter(|(_, owner)| **owner == entry.participant).map(|(id, _)| *id);
         let is_free = |id: &SessionId| {
@@ -347,8 +353,8 @@ impl Configuration {
         theirs.filter(is_free).min()
     }
 
-    /// A currency or instrument that a new account refers to and that is another one in the log: its money
-    /// would be of another currency.
+    /// Checks whether a new account refers to a currency or instrument whose id means something else in the
+    /// log. The account would then be funded in the wrong asset.
     fn wrong_reference(&self, account: &AccountEntry, log: &Definitions) -> Option<String> {
         let money = account.money.iter().find_map(|deposit| self.wrong_currency(deposit.currency, log));
         let shares = account.shares.iter().map(|deposit| deposit.instrument);
@@ -372,7 +378,8 @@ impl Configuration {
         (!same).then(|| format!("currency {id} is \"{code}\" with {decimals} decimals in the log"))
     }
 
-    /// Limits or a permission of an account that differ from the log, as far as these are known.
+    /// Describes the first of an account's limits or permissions that differs from the log. Those that `log`
+    /// does not contain are skipped.
     fn changed_rights(&self, entry: &AccountEntry, log: &Definitions) -> Option<String> {
         let symbol = |id: InstrumentId| {
             let found = self.instruments.iter().find(|terms| { terms.instrument } == id);
@@ -394,7 +401,7 @@ impl Configuration {
     }
 }
 
-/// Indexes the log's entries by name. If several entries share a name, the lowest id stands for it.
+/// Indexes the log's entries by name. If several entries share a name, the lowest id wins.
 fn lowest_ids<I: Copy, E, N: Ord>(entries: &BTreeMap<I, E>, name: impl Fn(&E) -> N) -> BTreeMap<N, I> {
     let mut ids = BTreeMap::new();
     for (id, entry) in entries {
@@ -403,7 +410,7 @@ fn lowest_ids<I: Copy, E, N: Ord>(entries: &BTreeMap<I, E>, name: impl Fn(&E) ->
     ids
 }
 
-/// The addition for a session that has no participant in the log yet.
+/// Returns an addition if the file assigns the session to a participant and the log does not yet.
 fn assignment(entry: &SessionEntry, log: &Definitions) -> Option<Addition> {
     let is_new = !log.sessions.contains_key(&entry.id) && entry.participant != ParticipantId(0);
     let name = format!("[[session]] \"{}\"", entry.comp_id);
@@ -463,7 +470,7 @@ fn changed_market(configured: &MarketTerms, defined: &MarketTerms, decimals: u8)
     }
 }
 
-/// A quantity as the file has it.
+/// Formats a quantity as it is written in the configuration file.
 fn quantity(units: u64, decimals: u8) -> String {
     let mut text = Vec::new();
     decimals::decimal::write_scaled(&mut text, units, decimals);

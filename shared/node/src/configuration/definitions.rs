@@ -1,5 +1,5 @@
-//! What the log defines of participants, accounts, sessions and instruments, for the comparison with the
-//! configuration.
+//! Collects the reference data in the log (participants, accounts, sessions and instruments), so that it can
+//! be compared with the configuration.
 
 use super::{Configuration, CurrencyEntry};
 use std::collections::BTreeMap;
@@ -11,26 +11,27 @@ use wire::{
     ParticipantName, SessionId,
 };
 
-/// What the log defines. A node builds it from all events, or from a snapshot and the events after it; a
-/// sequencer builds it from the commands.
+/// The reference data defined in the log. A node builds it from all events, or from a snapshot and the events
+/// after it. A sequencer builds it from commands instead.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Definitions {
     pub(super) currencies: BTreeMap<CurrencyId, (CurrencyCode, u8)>,
-    /// By id. The name is `None` if only accounts or sessions of the participant are known.
+    /// Participant names by id. The name is `None` if the participant is known only through its accounts or
+    /// sessions.
     pub(super) participants: BTreeMap<ParticipantId, Option<ParticipantName>>,
     pub(super) accounts: BTreeMap<AccountId, ParticipantId>,
-    /// Sessions that belong to a participant.
+    /// The owner of each session that has one.
     pub(super) sessions: BTreeMap<SessionId, ParticipantId>,
-    /// The CompIDs under which sessions are known. A log of rules version 1 holds none.
+    /// The CompID of each session. Empty under rules version 1, which does not log CompIDs.
     pub(super) comp_ids: BTreeMap<SessionId, String>,
     /// The sessions by CompID.
     pub(super) by_comp_id: BTreeMap<String, SessionId>,
     pub(super) instruments: BTreeMap<InstrumentId, InstrumentTerms>,
-    /// Of the instruments whose events have had such terms.
+    /// The extended market terms of each instrument whose events carried them.
     pub(super) markets: BTreeMap<InstrumentId, MarketTerms>,
     pub(super) limits: BTreeMap<(AccountId, InstrumentId), RiskLimits>,
     pub(super) permissions: BTreeMap<(AccountId, InstrumentId), Permission>,
-    /// The engines' limits, by the number of the limit. A log has them from rules version 4 on.
+    /// The engine limits, keyed by `EngineLimit` discriminant. The log records them since rules version 4.
     pub(super) engine_limits: BTreeMap<u8, u32>,
 }
 
@@ -68,7 +69,7 @@ impl Definitions {
         }
     }
 
-    /// The same for an event with these attachments.
+    /// Like `handle_event`, but also applies the market terms in the event's attachments.
     pub fn handle_attached(&mut self, event: &EventData<'_>, attached: Attachments<'_>) {
         self.handle_event(event);
         if let Some((id, market)) = MarketTerms::of_event(event, attached)
@@ -79,9 +80,10 @@ impl Definitions {
         }
     }
 
-    /// Applies a command, for a sequencer, which does not receive events. It cannot see whether the engines
-    /// refuse the command. In doubt the entry counts as defined: a missing one would be defined again, and
-    /// its money paid in twice.
+    /// Applies a command. Sequencers use this because they do not receive events.
+    ///
+    /// A sequencer cannot see whether the engines reject a command, so in doubt the entry counts as defined.
+    /// An entry wrongly considered missing would be defined again, and its opening balance deposited twice.
     pub fn handle_command(&mut self, command: &Command<'_>) {
         match command {
             Command::DefineCurrency(body) => {
@@ -93,14 +95,15 @@ impl Definitions {
             Command::DefineAccount(body) if !self.accounts.contains_key(&{ body.account }) => {
                 self.define_account(body.account, body.participant);
             }
-            // Engines accept a second assignment, but only to a participant that exists.
+            // Mirror the engines, which allow a session to be reassigned, but only to a participant that
+            // exists.
             Command::AssignSession(body)
                 if { body.participant } == ParticipantId(0)
                     || self.participants.contains_key(&{ body.participant }) =>
             {
                 self.assign(body.session, body.participant);
             }
-            // Engines refuse a CompID that another session has.
+            // Mirror the engines, which reject a CompID that another session already has.
             Command::NameSession(body) => match self.by_comp_id.get(&comp_id_of(body.comp_id)) {
                 Some(other) if *other != { body.session } => {}
                 _ => self.set_comp_id(body.session, body.comp_id),
@@ -116,7 +119,7 @@ impl Definitions {
             Command::SetPermission(body) => {
                 self.permissions.insert((body.account, body.instrument), body.permission);
             }
-            // Engines refuse a value that is not above the present one.
+            // Keep the maximum, because engines reject a value that does not exceed the current limit.
             Command::RaiseLimit(body) => {
                 let known = self.engine_limits.entry(body.limit as u8).or_default();
                 *known = body.value.max(*known);
@@ -165,7 +168,8 @@ impl Definitions {
 }
 
 impl Configuration {
-    /// Adds the currencies and instruments that only the log has, since operators have listed them at run time.
+    /// Adds the currencies and instruments that operators listed at run time, which are in the log but not in
+    /// the file.
     pub fn add_listed(&mut self, log: &Definitions) {
         for (&id, &(code, decimals)) in &log.currencies {
             if self.currencies.iter().all(|entry| entry.code != code) {
@@ -180,7 +184,7 @@ impl Configuration {
         }
     }
 
-    /// All terms of one of its instruments.
+    /// The full market terms of a configured instrument.
     #[must_use]
     pub fn market_terms(&self, terms: &InstrumentTerms) -> MarketTerms {
         self.extensions.markets.get(&{ terms.instrument }).copied().unwrap_or_else(|| MarketTerms::of(terms))

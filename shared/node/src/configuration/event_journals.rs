@@ -1,4 +1,5 @@
-//! Which loggers keep a journal of events. Events follow from the log, so fewer copies of them are needed than of the log.
+//! Determines which loggers keep an event journal. Events can be recomputed from the log, so they need fewer
+//! replicas than the log does.
 
 use super::raw::File;
 use super::source::SourceFile;
@@ -8,7 +9,8 @@ use seal::Peer;
 use std::collections::BTreeSet;
 use wire::NodeId;
 
-/// With fewer, followers and missed reports would wait while one host is down.
+/// The minimum number of event journals. With only one, the loss of a host would stall followers and the
+/// delivery of missed reports.
 const MIN_JOURNALS: usize = 2;
 
 /// The loggers with `events = false`.
@@ -37,7 +39,7 @@ pub(super) fn loggers_without(
 }
 
 impl Configuration {
-    /// Whether this is a logger with a journal of events.
+    /// Whether `node` is a logger that keeps an event journal.
     #[must_use]
     pub fn keeps_events(&self, node: &NodeEntry) -> bool {
         node.role == Role::Logger && !self.extensions.loggers_without_events.contains(&node.id)
@@ -48,13 +50,13 @@ impl Configuration {
         self.nodes.iter().filter(|node| self.keeps_events(node))
     }
 
-    /// Where they serve the events over TCP.
+    /// The TCP endpoints of the loggers that serve events.
     #[must_use]
     pub fn event_peers(&self) -> Vec<Peer> {
         self.event_loggers().map(|logger| self.peer(logger)).collect()
     }
 
-    /// A warning if the hosts that the log can lose could take all journals of events along.
+    /// Returns a warning if host failures that the log tolerates could make every event journal unavailable.
     pub(super) fn event_journal_warning(&self) -> Option<String> {
         let hosts = |loggers: Vec<&NodeEntry>| {
             let is_first =

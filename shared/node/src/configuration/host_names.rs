@@ -1,5 +1,5 @@
-//! The names of the nodes' hosts. A process needs the addresses of its own nodes only: the other names may have none yet, and are
-//! looked up again while it runs.
+//! Resolves the host names of nodes. At startup, only the names of a process's own nodes must resolve. Other
+//! names may have no address yet, and all are re-resolved periodically while the process runs.
 
 use super::address::{NodeAddresses, UNRESOLVED, look_up};
 use super::{Configuration, NodeEntry, raw};
@@ -12,23 +12,25 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use wire::NodeId;
 
-/// How often a running process looks the names up.
+/// How often a running process re-resolves host names.
 const LOOK_UP_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Whether this process looks the names up again.
+/// Whether this process re-resolves host names in the background.
 static IS_FOLLOWING: AtomicBool = AtomicBool::new(false);
 
-/// What the names of a file meant when it was read.
+/// The results of resolving the file's host names at load time.
 #[derive(Clone, Debug, Default)]
 pub(super) struct HostNames {
-    /// The addresses of each name, or why it has none. A name server that is away is waited for once.
+    /// The addresses of each name, or the lookup error. Failures are cached too, so an unreachable DNS server
+    /// costs only one timeout per name.
     found: BTreeMap<String, Result<Vec<IpAddr>, String>>,
-    /// The name behind an address of a node.
+    /// The host name from which each address of a node was resolved.
     names: BTreeMap<(NodeId, IpAddr), String>,
 }
 
 impl HostNames {
-    /// The addresses of a node. A name without one gets its alias.
+    /// Resolves a node's addresses. A name that does not resolve gets its placeholder address
+    /// (`names::alias`).
     pub(super) fn addresses_of(&mut self, raw: &raw::Node) -> Result<NodeAddresses, String> {
         let this = RefCell::new(self);
         NodeAddresses::of(raw, &|name| {
@@ -44,7 +46,7 @@ impl HostNames {
 }
 
 impl NodeEntry {
-    /// The address of its host; `None` if its name had none when the file was read.
+    /// The IP address of the node's host, or `None` if its name did not resolve when the file was loaded.
     #[must_use]
     pub fn known_host(&self) -> Option<Ipv4Addr> {
         Some(*self.address.ip()).filter(|host| names::name_of(*host).is_none())
@@ -52,15 +54,15 @@ impl NodeEntry {
 }
 
 impl Configuration {
-    /// The host of a node's `address` as it is written: a name or a number.
+    /// The host part of a node's `address` as written in the file: a name or an IP address.
     #[must_use]
     pub fn host_of(&self, node: &NodeEntry) -> String {
         let host = IpAddr::V4(*node.address.ip());
         self.extensions.host_names.names.get(&(node.id, host)).cloned().unwrap_or_else(|| host.to_string())
     }
 
-    /// Where to send for one of a node's addresses. In a node's process that is an alias if the address was written as a name: see
-    /// [`seal::names`].
+    /// The destination to use when sending to one of a node's addresses. Inside a node process, a host that
+    /// was configured by name maps to an alias address, which tracks DNS changes: see [`seal::names`].
     #[must_use]
     pub fn route(&self, node: &NodeEntry, address: impl Into<SocketAddr>) -> SocketAddr {
         let address = address.into();
@@ -72,7 +74,8 @@ impl Configuration {
         }
     }
 
-    /// For each name of these nodes that had no address when the file was read: the reason and the remedy.
+    /// Returns a message with the reason and remedy for each host name of `nodes` that did not resolve when
+    /// the file was loaded.
     #[must_use]
     pub fn unresolved_names(&self, nodes: &[&NodeEntry]) -> Vec<String> {
         let HostNames { found, names } = &self.extensions.host_names;
@@ -86,10 +89,10 @@ impl Configuration {
         used.into_iter().filter_map(describe).collect()
     }
 
-    /// Follows the addresses of all names from now on, in a process that runs these nodes.
+    /// Starts re-resolving all host names in the background. `own` lists the nodes that this process runs.
     ///
     /// # Errors
-    /// A name at which one of these nodes listens has no address, or the system starts no thread.
+    /// A name that one of these nodes must bind to does not resolve, or the thread cannot be started.
     pub fn follow_names(&self, own: &[&NodeEntry]) -> anyhow::Result<()> {
         let bound: Vec<_> = own.iter().copied().filter(|node| self.listen_host(node).is_none()).collect();
         if let Some(reason) = self.unresolved_names(&bound).into_iter().next() {
@@ -125,7 +128,8 @@ impl Configuration {
     }
 }
 
-/// Takes the result of a look-up, and returns the address if it is a new one. Without exactly one, the last one stays.
+/// Records the result of a lookup and returns the address if it changed. The previous address is kept unless
+/// the result has exactly one IPv4 address.
 fn update(name: &str, found: &[IpAddr]) -> Option<Ipv4Addr> {
     let ipv4: BTreeSet<_> = found.iter().filter(|address| address.is_ipv4()).collect();
     let [&IpAddr::V4(address)] = Vec::from_iter(ipv4)[..] else { return None };

@@ -1,4 +1,4 @@
-//! The rules of the instruments.
+//! Validates the `[[instrument]]` entries.
 
 use super::ConfigurationError;
 use super::market::{CurrencyEntry, ParticipantEntry};
@@ -12,16 +12,17 @@ use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Symbol};
 
 /// The largest tick, lot and price.
 const MAX_VALUE: u64 = 1 << 40;
-/// The most decimals of a price.
+/// The maximum number of decimal places in a price.
 const MAX_DECIMALS: u8 = 12;
-/// How many more decimals than prices and quantities a currency may have: the value of the largest order must fit 128 bits.
+/// The maximum by which a currency's decimals may exceed the price and quantity decimals combined. This keeps
+/// the value of the largest order within 128 bits.
 const MAX_SURPLUS_DECIMALS: u8 = 12;
-/// The most that quantities may count, in the smallest unit.
+/// The maximum quantity, in the instrument's smallest unit.
 pub(super) const MAX_QUANTITY: u64 = 1 << 60;
-/// The highest fee, in millionths of the value: all of it.
+/// The maximum fee, in parts per million of the trade's value: 100%.
 const MAX_FEE_PPM: u32 = 1_000_000;
 
-/// The instruments of a file.
+/// Validates the file's instruments and returns their terms.
 pub(super) fn instruments(
     source: &SourceFile<'_>,
     file: &File,
@@ -47,7 +48,7 @@ pub(super) fn instruments(
         terms.phase = match (raw.phase, &file.calendar) {
             (Some(phase), _) => phase.into(),
             (None, None) => Phase::Continuous,
-            // The calendar opens it.
+            // With a calendar, the instrument starts closed and opens on schedule.
             (None, Some(_)) => Phase::Closed,
         };
         if !symbols.insert(terms.symbol) {
@@ -121,7 +122,7 @@ fn market(
     Ok(market)
 }
 
-/// The terms of one instrument, without the rules that concern several.
+/// Validates a single instrument. The caller does the checks that span instruments, such as uniqueness.
 fn terms(
     raw: &raw::Instrument,
     currencies: &[CurrencyEntry],
@@ -161,7 +162,7 @@ fn terms(
     Ok(terms.with_quantity_decimals(raw.quantity_decimals))
 }
 
-/// A quantity in the smallest unit of an instrument with these decimals.
+/// Parses a quantity into the smallest unit of an instrument with `decimals` quantity decimals.
 pub(super) fn quantity(name: &str, raw: &raw::Quantity, decimals: u8) -> Result<Qty, String> {
     let units = parse_scaled(&raw.0, decimals).map_err(|reason| format!("{name}: {reason}"))?;
     match u64::try_from(units) {

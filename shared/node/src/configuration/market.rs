@@ -1,4 +1,4 @@
-//! Currencies, participants, accounts and sessions, as a new exchange begins with them.
+//! The initial currencies, participants, accounts and sessions of a new exchange.
 
 use super::Configuration;
 use ::calendar::SessionSchedule;
@@ -10,43 +10,43 @@ use wire::{
 /// One currency.
 #[derive(Clone, Copy, Debug)]
 pub struct CurrencyEntry {
-    /// Its number, unique, not 0.
+    /// The currency's unique, nonzero id.
     pub id: CurrencyId,
-    /// Its code, unique.
+    /// The currency's unique code.
     pub code: CurrencyCode,
-    /// Its decimals.
+    /// The number of decimal places in amounts.
     pub decimals: u8,
 }
 
 /// One participant.
 #[derive(Clone, Copy, Debug)]
 pub struct ParticipantEntry {
-    /// Its number, unique, not 0.
+    /// The participant's unique, nonzero id.
     pub id: ParticipantId,
-    /// Its name, unique.
+    /// The participant's unique name.
     pub name: ParticipantName,
-    /// Whether it is verified and can trade from the beginning.
+    /// Whether the participant starts out verified and can therefore trade immediately.
     pub verified: bool,
 }
 
 /// One account.
 #[derive(Clone, Debug)]
 pub struct AccountEntry {
-    /// Its number, unique, not 0.
+    /// The account's unique, nonzero id.
     pub id: AccountId,
-    /// Its owner.
+    /// The account's owner.
     pub participant: ParticipantId,
-    /// The money that it begins with.
+    /// The opening cash balances.
     pub money: Vec<MoneyDeposit>,
-    /// The shares that it begins with.
+    /// The opening share positions.
     pub shares: Vec<ShareDeposit>,
-    /// The limits that it begins with.
+    /// The initial risk limits.
     pub limits: Vec<LimitsEntry>,
-    /// Restrictions that it begins with.
+    /// The initial trading permissions.
     pub permissions: Vec<PermissionEntry>,
 }
 
-/// Money that an account begins with.
+/// An opening cash balance of an account.
 #[derive(Clone, Copy, Debug)]
 pub struct MoneyDeposit {
     /// The currency.
@@ -55,7 +55,7 @@ pub struct MoneyDeposit {
     pub amount: Money,
 }
 
-/// Shares that an account begins with.
+/// An opening share position of an account.
 #[derive(Clone, Copy, Debug)]
 pub struct ShareDeposit {
     /// The instrument.
@@ -64,46 +64,47 @@ pub struct ShareDeposit {
     pub qty: Qty,
 }
 
-/// Limits that an account begins with.
+/// The initial risk limits of an account.
 #[derive(Clone, Copy, Debug)]
 pub struct LimitsEntry {
-    /// The instrument; [`InstrumentId::ALL`] for each that has no limits of its own.
+    /// The instrument, or [`InstrumentId::ALL`] to set the default for instruments without their own limits.
     pub instrument: InstrumentId,
     /// The limits.
     pub limits: RiskLimits,
 }
 
-/// A permission that an account begins with.
+/// An initial trading permission of an account.
 #[derive(Clone, Copy, Debug)]
 pub struct PermissionEntry {
-    /// The instrument; [`InstrumentId::ALL`] for each that has no permission of its own.
+    /// The instrument, or [`InstrumentId::ALL`] to set the default for instruments without their own
+    /// permission.
     pub instrument: InstrumentId,
-    /// What the account may do there.
+    /// What the account may do in the instrument.
     pub permission: Permission,
 }
 
 /// One session that may log on.
 #[derive(Clone, Debug)]
 pub struct SessionEntry {
-    /// Its number, unique, not 0.
+    /// The session's unique, nonzero id.
     pub id: SessionId,
-    /// The client's CompID: SenderCompID (49) of what it sends.
+    /// The SenderCompID (49) in the client's messages.
     pub comp_id: String,
-    /// Its version of FIX.
+    /// The session's FIX version.
     pub version: fix_dictionary::Version,
-    /// Its participant; 0 for none.
+    /// The participant that owns the session, or 0 for none.
     pub participant: ParticipantId,
-    /// Its limits at a gateway.
+    /// The limits that a gateway enforces on the session.
     pub limits: SessionLimits,
-    /// Whether its orders are cancelled when its client is gone. The client's Logon can say otherwise.
+    /// The default cancel-on-disconnect policy. The client can override it in its Logon.
     pub cancel: CancelOnDisconnect,
-    /// Whose execution reports are copied to it from the beginning. A session with copies cannot trade.
+    /// The session's initial drop copy subscriptions. A drop copy session cannot trade.
     pub copies: Vec<DropCopyEntry>,
-    /// When its client may be logged on, and when its sequence numbers are reset.
+    /// When the client may be logged on, and when the FIX sequence numbers are reset.
     pub schedule: SessionSchedule,
 }
 
-/// Whose execution reports are copied.
+/// A drop copy subscription: the session, account or participant whose execution reports are copied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DropCopyEntry {
     /// Whether the subject is a session, an account or a participant.
@@ -115,18 +116,18 @@ pub struct DropCopyEntry {
 /// The limits of a session at a gateway.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SessionLimits {
-    /// Application messages a second. Beyond it, everything but cancels is refused. The messages of one
-    /// second may arrive at once.
+    /// The maximum application messages per second, with bursts of up to one second's worth. Above it,
+    /// everything but cancels is rejected.
     pub rate: u32,
-    /// Messages of any type a second. Beyond it, the session is logged out. Bytes that are no message count
-    /// too.
+    /// The maximum messages of any type per second. Above it, the session is logged out. Unparseable bytes
+    /// count too.
     pub hard_rate: u32,
-    /// Unanswered requests. Beyond it, new orders are refused.
+    /// The maximum number of requests awaiting a response. Above it, new orders are rejected.
     pub in_flight: u32,
 }
 
 impl Configuration {
-    /// The account for a session's orders that name none: the one of its participant with the lowest id.
+    /// The default account for a session's orders: its participant's account with the lowest id.
     #[must_use]
     pub fn account_of(&self, session: &SessionEntry) -> Option<AccountId> {
         let theirs = self.accounts.iter().filter(|account| account.participant == session.participant);

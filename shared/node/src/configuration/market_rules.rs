@@ -14,8 +14,8 @@ use wire::market::MarketTerms;
 use wire::terms::{InstrumentTerms, SelfTrade};
 use wire::{InstrumentId, ParticipantId};
 
-/// Frames at the beginning of the first epoch in addition to the founding commands: its start, the rules, its
-/// opening.
+/// The number of frames that the first epoch needs besides the founding commands: one each to start the
+/// epoch, set the rules version and open the epoch.
 const EPOCH_START_FRAMES: usize = 3;
 
 pub(super) struct Market {
@@ -61,7 +61,8 @@ pub(super) fn check_founding(
     configuration: &Configuration,
 ) -> Result<(), ConfigurationError> {
     let founding = configuration.founding().len();
-    // The sequencer stamps all founding commands at once, after the first frames of the first epoch.
+    // The sequencer emits the first epoch's initial frames and all founding commands in one go, so they must
+    // fit in the window of uncommitted frames.
     if founding + EPOCH_START_FRAMES > configuration.rings.uncommitted {
         let reason = format!(
             "initializing this exchange takes {founding} commands at once: uncommitted must be at least {}",

@@ -76,7 +76,7 @@ pub use reports::{Destination, Reports};
 pub use validate::{COMP_ID_RULE, is_comp_id};
 pub use web::{GatewayTls, PaymentService, Web};
 
-/// Why a configuration was refused.
+/// Why a configuration was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigurationError {
     /// The file cannot be read.
@@ -84,10 +84,10 @@ pub enum ConfigurationError {
     Unreadable {
         /// The file.
         path: PathBuf,
-        /// The error of the system.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// The file is no TOML, a key is missing or unknown, or a value is of the wrong type.
+    /// The file is not valid TOML, a key is missing or unknown, or a value has the wrong type.
     #[error("{}: {message}", path.display())]
     Malformed {
         /// The file.
@@ -95,14 +95,14 @@ pub enum ConfigurationError {
         /// The parser's message with line, column and text.
         message: String,
     },
-    /// A value breaks a rule.
+    /// A value fails validation.
     #[error("{}, line {line}: {reason}", path.display())]
     Refused {
         /// The file.
         path: PathBuf,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: usize,
-        /// The rule that it breaks.
+        /// Why the value is invalid.
         reason: String,
     },
     /// No node has that name.
@@ -115,14 +115,14 @@ pub enum ConfigurationError {
         /// The names of the configured nodes.
         known: String,
     },
-    /// The node has another role than the binary that was started for it.
+    /// The node was started with the binary of a different role.
     #[error("{}: node \"{name}\" is a {role}, and this is the {binary} binary: start it with `{role}`", path.display())]
     OtherRole {
         /// The file.
         path: PathBuf,
         /// The node.
         name: String,
-        /// Its role.
+        /// The node's configured role.
         role: Role,
         /// The role of the binary.
         binary: Role,
@@ -132,13 +132,13 @@ pub enum ConfigurationError {
 /// The configuration of a cluster.
 #[derive(Clone, Debug)]
 pub struct Configuration {
-    /// The file that it was read from.
+    /// The file that the configuration was read from.
     pub path: PathBuf,
     /// The cluster's name.
     pub name: String,
-    /// Three characters at the head of every MoldUDP64 session.
+    /// The three-character prefix of every MoldUDP64 session name.
     pub tag: [u8; 3],
-    /// The directory under which each node has its own.
+    /// The root data directory. Each node has a subdirectory in it.
     pub data: PathBuf,
     /// Options of the sockets.
     pub network: Network,
@@ -146,7 +146,7 @@ pub struct Configuration {
     pub streams: Streams,
     /// Intervals and timeouts.
     pub timing: Timing,
-    /// Capacities, in messages.
+    /// Ring buffer capacities, in messages.
     pub rings: Rings,
     /// The write-ahead log.
     pub log: Log,
@@ -158,13 +158,13 @@ pub struct Configuration {
     pub fix: Fix,
     /// The gateways' index of used client order ids.
     pub ids: Ids,
-    /// What reporters write.
+    /// Where and how often reporters write reports.
     pub reports: Reports,
     /// The limits of web nodes.
     pub web: Web,
     /// Whether standby engines publish events.
     pub standby: Standby,
-    /// What gateways do while two engines differ.
+    /// What gateways do while two engines have diverged.
     pub divergence: Divergence,
     /// The engine's limits.
     pub engine: EngineLimits,
@@ -187,7 +187,7 @@ pub struct Configuration {
     /// The participants that a new exchange begins with.
     #[cfg(feature = "exchange")]
     pub participants: Vec<ParticipantEntry>,
-    /// Their accounts.
+    /// The accounts that a new exchange begins with.
     #[cfg(feature = "exchange")]
     pub accounts: Vec<AccountEntry>,
     /// The sessions that may log on.
@@ -196,7 +196,7 @@ pub struct Configuration {
     /// The instruments that a new exchange begins with.
     #[cfg(feature = "exchange")]
     pub instruments: Vec<wire::terms::InstrumentTerms>,
-    /// The settings of later releases.
+    /// Settings added after this struct was released, kept separately for API compatibility.
     pub extensions: Extensions,
 }
 
@@ -205,49 +205,53 @@ pub struct Configuration {
 pub struct BackupSchedule {
     /// A directory, or the URL of a bucket.
     pub to: String,
-    /// The time between two runs.
+    /// The interval between backups.
     pub every: Nanos,
 }
 
-/// The settings that were added after the other types were released. A new field here breaks no program.
+/// Settings added after the other configuration types were released. The struct is non-exhaustive, so adding
+/// a field is not a breaking change.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Extensions {
-    /// `log.scrub_rate`: the bytes a second with which a logger reads its files again to find damage; 0 for never.
+    /// `log.scrub_rate`: the bytes per second at which a logger rereads its files to detect corruption. 0
+    /// disables scrubbing.
     pub scrub_rate: u64,
-    /// The processes that have `nodes` instead of `threads`.
+    /// The processes configured with `nodes` instead of `threads`, whose thread layout is chosen
+    /// automatically.
     pub processes_with_any_threads: Vec<String>,
     /// `cluster.compact_events`: whether gateways ask for compact events.
     pub compact_events: bool,
     /// The corridors and auction settings of the instruments that have any.
     #[cfg(feature = "exchange")]
     pub price_controls: std::collections::BTreeMap<wire::InstrumentId, wire::auction::PriceControls>,
-    /// The self-trade prevention of each participant's orders that name none.
+    /// Each participant's default self-trade prevention mode, for orders that specify none.
     #[cfg(feature = "exchange")]
     pub self_trade: std::collections::BTreeMap<wire::ParticipantId, wire::terms::SelfTrade>,
     /// The terms of the instruments that have a base asset, a tick table, a rebate or tiers of fees.
     #[cfg(feature = "exchange")]
     pub markets: BTreeMap<wire::InstrumentId, wire::market::MarketTerms>,
-    /// The limits and the schedule of the sessions that operators create: those of `[fix]`.
+    /// The limits and schedule for sessions that operators create at run time, taken from `[fix]`.
     #[cfg(feature = "exchange")]
     pub created_sessions: (SessionLimits, ::calendar::SessionSchedule),
-    /// Where web nodes serve operators.
+    /// The address of each web node's admin listener.
     pub admin: BTreeMap<NodeId, SocketAddr>,
-    /// Where customers deposit and withdraw.
+    /// The payment service through which customers deposit and withdraw.
     pub payments: Option<PaymentService>,
-    /// `web.webhooks`: the file with the receivers of postings and their secrets.
+    /// `web.webhooks`: the file that lists the webhook receivers for ledger postings, with their secrets.
     pub webhooks: Option<PathBuf>,
-    /// `[backup]`, if it names a place.
+    /// The `[backup]` section, if it sets a destination.
     pub backup: Option<BackupSchedule>,
-    /// `fix.proxies`.
+    /// `fix.proxies`: the trusted load balancers in front of gateways.
     pub fix_proxies: crate::listener::Proxies,
-    /// `web.proxies`.
+    /// `web.proxies`: the trusted load balancers in front of web nodes.
     pub web_proxies: crate::listener::Proxies,
-    /// `web.max_customer_rate`: requests a second with all keys of a customer, which can create keys by itself.
+    /// `web.max_customer_rate`: the maximum requests per second across all of a customer's API keys. A
+    /// per-key limit is not enough, because customers can create their own keys.
     pub max_customer_rate: u32,
-    /// `web.threads`.
+    /// `web.threads`: how many threads a web node uses for orders and transfers.
     pub web_threads: Option<usize>,
-    /// `archive.postings`: how long a web node keeps them; `None`: for ever.
+    /// `archive.postings`: how long a web node retains ledger postings. `None` means forever.
     pub kept_postings: Option<Nanos>,
     schema: &'static dyn Schema,
     host_names: host_names::HostNames,
@@ -276,14 +280,14 @@ pub struct Network {
     pub max_datagram: usize,
     /// Whether the processes of a host exchange datagrams through shared memory.
     pub shared_memory: bool,
-    /// The key with which all nodes seal their datagrams.
+    /// The cluster key, with which all nodes authenticate their datagrams.
     pub key: Option<Key>,
 }
 
 /// The multicast groups.
 #[derive(Clone, Copy, Debug)]
 pub struct Streams {
-    /// Stamped commands, from the sequencer to everyone.
+    /// Sequenced commands, from the sequencer to all nodes.
     pub sequenced: SocketAddrV4,
     /// Events, from the hot engine.
     pub events: SocketAddrV4,
@@ -302,63 +306,63 @@ pub struct Streams {
 pub struct Timing {
     /// Idle time after which a stream sends a heartbeat.
     pub heartbeat: Nanos,
-    /// Idle time after which the sequencer stamps a tick.
+    /// Idle time after which the sequencer appends a tick to the log.
     pub tick: Nanos,
     /// Time between two status reports of a node.
     pub status: Nanos,
-    /// How long a receiver waits for a late datagram before it requests a repair.
+    /// How long a receiver waits for a late datagram before it requests retransmission.
     pub repair_after: Nanos,
-    /// How long it waits for the repair before it requests it from another node.
+    /// How long a receiver waits for a retransmission before it asks another node.
     pub repair_retry: Nanos,
     /// Time between two heartbeats of the leading sequencer.
     pub lead: Nanos,
     /// Time between two heartbeats of the hot engine.
     pub beat: Nanos,
-    /// Silence of the hot engine after which its successor takes over by itself.
+    /// How long the hot engine may be silent before its successor takes over by itself.
     pub takeover: Nanos,
-    /// After needless takeovers the successor waits up to this many times as long.
+    /// The maximum factor by which the successor extends `takeover` after spurious takeovers.
     pub takeover_backoff: u32,
-    /// Silence of the leading sequencer after which the supervisors replace it.
+    /// How long the leading sequencer may be silent before the supervisors replace it.
     pub failover: Nanos,
-    /// Time after which a grant is sent again.
+    /// The interval at which supervisors resend the leadership grant.
     pub grant: Nanos,
-    /// The shortest silence of their leader after which supervisors elect another one.
+    /// The supervisors' minimum Raft election timeout.
     pub election: Nanos,
 }
 
 impl Timing {
-    /// Time between two heartbeats of a node in the control group. Several must be lost before the node
-    /// counts as gone.
+    /// The interval between a node's heartbeats in the control group. Several must be missed before the node
+    /// is considered down.
     #[must_use]
     pub fn present(&self) -> Nanos {
         Nanos(self.failover.0 / 5)
     }
 }
 
-/// Capacities, in messages; rings are powers of two.
+/// Queue capacities, in messages. Ring buffer sizes are powers of two.
 #[derive(Clone, Copy, Debug)]
 pub struct Rings {
-    /// Stamped frames that the sequencer retains for repair.
+    /// Frames that the sequencer retains for retransmission.
     pub sequenced: usize,
-    /// Events that an engine retains for repair.
+    /// Events that an engine retains for retransmission.
     pub events: usize,
-    /// Commands of a gateway that may be sent and not committed yet.
+    /// The maximum number of uncommitted commands that a gateway may have in flight.
     pub commands: usize,
     /// Frames in the ring between an engine's receiving and its matching thread.
     pub engine: usize,
-    /// Messages that a receiver holds behind a gap.
+    /// Out-of-order messages that a receiver buffers while it waits for a gap to be filled.
     pub reorder: usize,
-    /// The most frames that are stamped and not committed yet. Every ring of frames or events is longer than
-    /// this.
+    /// The maximum number of frames that are sequenced but not yet committed. Every ring of frames or events
+    /// is larger than this.
     pub uncommitted: usize,
 }
 
 /// The write-ahead log.
 #[derive(Clone, Copy, Debug)]
 pub struct Log {
-    /// When a logger acknowledges.
+    /// How durable a frame must be before a logger acknowledges it.
     pub durability: Durability,
-    /// Bytes of a segment.
+    /// The size of a segment file, in bytes.
     pub segment: u64,
     /// Time between two background syncs.
     pub sync_every: Nanos,
@@ -366,22 +370,23 @@ pub struct Log {
     pub retain: Retain,
 }
 
-/// Which segments of the log a logger keeps in its log directory. It deletes none.
+/// Which log segments a logger keeps in its log directory. The others are archived, never deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Retain {
-    /// All of them.
+    /// Keep all segments.
     All,
-    /// Those that the oldest snapshot it keeps needs. Earlier ones are moved into an archive.
+    /// Keep the segments needed to replay from the oldest retained snapshot, and archive earlier ones.
     SinceSnapshot,
 }
 
 /// When a snapshot is taken, and how many of them are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Snapshot {
-    /// After this many commands; 0: their number does not matter.
+    /// Take a snapshot after this many commands. 0 disables this trigger.
     pub commands: u64,
-    /// After this time, if there was any command since; 0: the time does not matter.
+    /// Take a snapshot after this much time, if there has been a command since the last one. 0 disables this
+    /// trigger.
     pub every: Nanos,
     /// How many of the newest snapshots each node keeps, at least 1.
     pub keep: usize,
@@ -389,17 +394,17 @@ pub struct Snapshot {
     pub followers: Nanos,
 }
 
-/// The files that nodes no longer keep on their own disk.
+/// How long nodes keep files on their local disk, and where the files go afterwards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Archive {
-    /// The directory, usually on another disk, in which each node has one for its archived files. `None`: a logger archives
-    /// beside its log, and what others no longer keep is removed.
+    /// The archive root, usually on another disk, with a subdirectory for each node. If `None`, a logger
+    /// archives next to its log, and other nodes delete their expired files.
     pub directory: Option<PathBuf>,
-    /// How long a publisher keeps its feed and its candles on its own disk; `None`: for ever.
+    /// How long a publisher keeps its feed and candles on its local disk. `None` means forever.
     pub feed: Option<Nanos>,
-    /// How long a web node keeps its history there; `None`: for ever.
+    /// How long a web node keeps its history on its local disk. `None` means forever.
     pub history: Option<Nanos>,
-    /// How long a reporter keeps its reports in its directory; `None`: for ever.
+    /// How long a reporter keeps reports in its directory. `None` means forever.
     pub reports: Option<Nanos>,
 }
 
@@ -407,10 +412,11 @@ pub struct Archive {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Durability {
-    /// Once it is written to the mapped file. It survives the crash of every process and the loss of any
-    /// minority of hosts.
+    /// Acknowledge once the frame is written to the memory-mapped file. A committed frame survives a crash of
+    /// all processes, and the loss of any minority of hosts.
     Written,
-    /// Once it is synced to the disk. It survives a power cut of all hosts too.
+    /// Acknowledge once the frame is synced to disk. A committed frame also survives a power cut on all
+    /// hosts.
     Synced,
 }
 
@@ -425,28 +431,28 @@ pub struct Fix {
     pub heartbeat_max: Nanos,
     /// How long a connection may stay without a logon.
     pub logon_timeout: Nanos,
-    /// Whether both sequence numbers begin at 1 with every Logon. The schedule of a session can say otherwise
-    /// for it.
+    /// Whether every Logon resets both sequence numbers to 1. A session's schedule can override this.
     pub reset_on_logon: bool,
-    /// Messages a session can have resent; older ones are gap-filled.
+    /// The maximum number of messages per session that are kept in memory for resends.
     pub resend_messages: usize,
-    /// The most bytes of these messages.
+    /// The maximum total size of the messages kept for resends, in bytes.
     pub resend_bytes: usize,
-    /// Connections at the same time.
+    /// The maximum number of concurrent connections.
     pub max_connections: usize,
-    /// Connections from one address at the same time; `None`: no limit of their own.
+    /// The maximum number of concurrent connections from one address. `None` means no per-address limit.
     pub max_per_address: Option<usize>,
-    /// Unauthenticated connections at the same time.
+    /// The maximum number of concurrent unauthenticated connections.
     pub max_strangers: usize,
-    /// Bytes of the longest Logon.
+    /// The maximum size of a Logon, in bytes.
     pub max_logon: usize,
     /// Bytes that a connection may send before its Logon is accepted.
     pub max_before_logon: usize,
-    /// Bytes that may wait for a client that does not read.
+    /// The maximum number of bytes queued for a slow client.
     pub max_unsent: usize,
-    /// Failed Logons in a row, with one CompID from one address, before the next must wait; 0: no limit.
+    /// The number of consecutive failed Logons for one CompID and address after which attempts are throttled.
+    /// 0 means no limit.
     pub failed_logons: u32,
-    /// Time after which one more Logon may fail.
+    /// How long a throttled client must wait for each further Logon attempt.
     pub failed_logon_wait: Nanos,
     /// The certificates of gateways that accept TLS.
     pub tls: Option<Tls>,
@@ -457,7 +463,7 @@ pub struct Fix {
 /// The index of used client order ids that each gateway keeps on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ids {
-    /// The most bytes of memory for the filters in front of its files.
+    /// The memory budget, in bytes, for the filters that spare lookups from reading the index files.
     pub memory: usize,
 }
 
@@ -478,45 +484,47 @@ pub struct Tls {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Standby {
-    /// They compute events and publish none.
+    /// Standby engines compute events but do not publish them.
     Muted,
-    /// The hot engine's successor publishes too: the default. A failover then leaves no gap, but every event is sent twice.
+    /// The hot engine's successor publishes too: the default. A failover then leaves no gap, but every event
+    /// is sent twice.
     Echo,
 }
 
-/// What gateways do while two engines differ and it is not decided which one is wrong.
+/// What gateways do while two engines have diverged and it is not yet known which one is wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Divergence {
-    /// They refuse new orders and replaces; cancels pass: the default.
+    /// Reject new orders and replaces, but accept cancels. This is the default.
     Halt,
-    /// They go on with the hot engine's events.
+    /// Keep trading, using the hot engine's events.
     Follow,
 }
 
-/// The limits with which the exchange is founded. They decide which commands are refused. From rules 4 on the log has
-/// them, and operators raise them there.
+/// The initial capacity limits of the exchange. They determine which commands are rejected. Since rules
+/// version 4 they are recorded in the log, where operators can raise them.
 #[derive(Clone, Copy, Debug)]
 pub struct EngineLimits {
-    /// Instrument numbers are below this.
+    /// The exclusive upper bound on instrument ids.
     pub instruments: u32,
-    /// Session numbers are below this.
+    /// The exclusive upper bound on session ids.
     pub sessions: u32,
     /// Orders that can rest at the same time, over all books.
     pub resting_orders: u32,
-    /// Price levels, over all books, for which memory is reserved at the start. This decides nothing.
+    /// The number of price levels to preallocate across all books. This is only a sizing hint and never
+    /// causes a rejection.
     pub levels: u32,
-    /// Client order ids that a trading day can use, over all sessions.
+    /// The number of client order ids that an engine remembers, across all sessions.
     pub names: u32,
-    /// Participant numbers are below this.
+    /// The exclusive upper bound on participant ids.
     pub participants: u32,
-    /// Account numbers are below this.
+    /// The exclusive upper bound on account ids.
     pub accounts: u32,
-    /// Currency numbers are below this.
+    /// The exclusive upper bound on currency ids.
     pub currencies: u32,
-    /// Positions: pairs of account and instrument.
+    /// The maximum number of positions (pairs of account and instrument).
     pub holdings: u32,
-    /// Trades that can still be busted or corrected.
+    /// The number of recent trades retained so that they can be busted or corrected.
     pub trades: u32,
 }
 
@@ -555,19 +563,19 @@ pub struct Faults {
 /// The other site, which gets a copy of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Relay {
-    /// Its host and port.
+    /// The other site's host and port.
     pub to: String,
-    /// The name in its certificate.
+    /// The name expected in the other site's certificate.
     pub name: String,
     /// This site's certificate.
     pub certificate: PathBuf,
-    /// Its private key.
+    /// This site's private key.
     pub key: PathBuf,
     /// The authority that has signed the other site's certificate.
     pub authority: PathBuf,
 }
 
-/// Where a node listens for clients: IPv4 or IPv6. `[::]` takes clients of both families.
+/// The IPv4 or IPv6 addresses at which a node listens for clients. `[::]` is dual-stack.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Listeners {
     /// FIX, at a gateway.
@@ -576,7 +584,7 @@ pub struct Listeners {
     pub fix_tls: Option<SocketAddr>,
     /// The public market data of a web node.
     pub http: Option<SocketAddr>,
-    /// Its clients with an API key.
+    /// A web node's listener for clients with an API key.
     pub api: Option<SocketAddr>,
     /// Metrics over HTTP.
     pub metrics: Option<SocketAddr>,
@@ -585,49 +593,52 @@ pub struct Listeners {
 /// One node.
 #[derive(Clone, Debug)]
 pub struct NodeEntry {
-    /// Its name, unique.
+    /// The node's unique name.
     pub name: String,
-    /// Its number, unique, not 0.
+    /// The node's unique, nonzero id.
     pub id: NodeId,
-    /// Its role.
+    /// The node's role.
     pub role: Role,
-    /// Where it receives repair requests (UDP). A logger also serves the log here, a publisher its present
-    /// state for new subscribers, and a supervisor receives the messages of its peers (TCP).
+    /// The UDP address at which the node receives retransmit requests. Over TCP at the same address, a logger
+    /// serves the log, a publisher serves its current state to new subscribers, and a supervisor receives
+    /// messages from its peers.
     pub address: SocketAddrV4,
     /// Where a sequencer receives commands.
     pub commands: Option<SocketAddrV4>,
     /// The mode in which an engine starts.
     pub mode: EngineMode,
-    /// Where it listens for clients, in either family. The fields below have the IPv4 addresses among them.
+    /// The node's client listeners, IPv4 or IPv6. The fields `fix`, `fix_tls`, `http`, `api` and `metrics`
+    /// repeat those that accept IPv4.
     pub listeners: Listeners,
     /// Where a gateway listens for FIX.
     pub fix: Option<SocketAddrV4>,
-    /// Where it listens for FIX over TLS.
+    /// Where a gateway listens for FIX over TLS.
     pub fix_tls: Option<SocketAddrV4>,
     /// The multicast group of a publisher's order-by-order feed.
     pub feed: Option<SocketAddrV4>,
-    /// The multicast group of its price-level feed.
+    /// The multicast group of a publisher's price-level feed.
     pub depth: Option<SocketAddrV4>,
     /// Levels of each side in the price-level feed.
     pub levels: usize,
     /// Where a web node serves the public market data.
     pub http: Option<SocketAddrV4>,
-    /// Where it serves clients with an API key.
+    /// Where a web node serves clients with an API key.
     pub api: Option<SocketAddrV4>,
     /// The file with the API keys.
     pub keys: Option<PathBuf>,
-    /// Where it serves its metrics over HTTP.
+    /// Where the node serves its metrics over HTTP.
     pub metrics: Option<SocketAddrV4>,
-    /// Cores for its threads, in the order of their importance.
+    /// The CPU cores to pin the node's threads to, most important thread first.
     pub pin: Vec<usize>,
-    /// How its threads wait.
+    /// How the node's threads wait when idle.
     pub idle: IdleStrategy,
-    /// The priority of its threads; see [`ThreadConfig`].
+    /// The scheduling priority of the node's threads; see [`ThreadConfig`].
     pub priority: u8,
 }
 
 impl NodeEntry {
-    /// Where others reach one of its listeners: an unspecified address (`0.0.0.0`, `[::]`) means all of its host.
+    /// The address to connect to for one of this node's listeners. A wildcard address (`0.0.0.0`, `[::]`) is
+    /// replaced with the node's IP address.
     #[must_use]
     pub fn reachable(&self, listener: SocketAddr) -> SocketAddr {
         if listener.ip().is_unspecified() {
@@ -637,7 +648,7 @@ impl NodeEntry {
         }
     }
 
-    /// The settings of one of its threads, by their order of importance from 0 on.
+    /// The settings for the node's thread `index`, where 0 is the most important thread.
     #[must_use]
     pub fn thread(&self, index: usize) -> ThreadConfig {
         ThreadConfig { idle: self.idle, core: self.pin.get(index).copied(), priority: self.priority }
@@ -651,18 +662,20 @@ impl Configuration {
         Self::load_for(&exchange_schema::ExchangeSchema, path)
     }
 
-    /// Validates the text of an exchange. Errors name `path`, and relative paths begin in its folder.
+    /// Parses and validates an exchange's configuration from a string. `path` appears in errors, and relative
+    /// paths are resolved against its directory.
     #[cfg(feature = "exchange")]
     pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigurationError> {
         Self::parse_for(&exchange_schema::ExchangeSchema, path, text)
     }
 
-    /// Reads and validates the file of a cluster that runs this application.
+    /// Reads and validates the configuration file of a cluster whose application has the given schema.
     pub fn load_for(schema: &'static dyn Schema, path: &Path) -> Result<Self, ConfigurationError> {
         Self::parse_for(schema, path, &source::load(path)?)
     }
 
-    /// The same for a text. Errors name `path`, and relative paths begin in its folder.
+    /// Like `load_for`, but parses a string. `path` appears in errors, and relative paths are resolved
+    /// against its directory.
     pub fn parse_for(
         schema: &'static dyn Schema,
         path: &Path,
@@ -677,7 +690,7 @@ impl Configuration {
         self.extensions.schema
     }
 
-    /// The node of this name.
+    /// Looks up a node by name.
     pub fn node(&self, name: &str) -> Result<&NodeEntry, ConfigurationError> {
         self.nodes.iter().find(|node| node.name == name).ok_or_else(|| {
             let mut known = self.nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(", ");
@@ -690,7 +703,7 @@ impl Configuration {
         })
     }
 
-    /// The node of this number.
+    /// Looks up a node by id.
     #[must_use]
     pub fn node_by_id(&self, id: NodeId) -> Option<&NodeEntry> {
         self.nodes.iter().find(|node| node.id == id)
@@ -707,7 +720,7 @@ impl Configuration {
         self.nodes_of(Role::Sequencer).next().expect("validated: there is at least one sequencer")
     }
 
-    /// A node's TCP address, and the key with which its connections are sealed.
+    /// A node's TCP address, and the cluster key that secures connections to it.
     #[must_use]
     pub fn peer(&self, node: &NodeEntry) -> Peer {
         Peer { address: self.route(node, node.address), key: self.network.key }
@@ -719,7 +732,7 @@ impl Configuration {
         self.nodes_of(Role::Logger).map(|logger| self.peer(logger)).collect()
     }
 
-    /// The loggers of a new cluster, whose majority commits, in the order of the file.
+    /// The initial voters of a new cluster: all loggers, in file order. A commit needs a majority of them.
     #[must_use]
     pub fn voters(&self) -> Vec<NodeId> {
         self.nodes_of(Role::Logger).map(|logger| logger.id).collect()
@@ -749,7 +762,7 @@ impl Configuration {
         }
     }
 
-    /// The number that stands for the cluster in logs and messages.
+    /// The numeric id that identifies the cluster in its log files and messages.
     #[must_use]
     pub fn cluster_id(&self) -> u64 {
         match self.schema().name() {

@@ -1,4 +1,4 @@
-//! The rules of sockets, of the streams' transport and of the cluster's key.
+//! Validates `[network]`: socket options, the stream transport and the cluster key.
 
 use super::raw::{self, File};
 use super::source::SourceFile;
@@ -19,7 +19,7 @@ const POLL_INTERVALS: std::ops::RangeInclusive<Nanos> = Nanos::from_micros(1)..=
 
 /// The default `max_datagram`: the longest datagram that Ethernet carries in one packet.
 const DEFAULT_DATAGRAM_BYTES: u64 = bus::DEFAULT_MAX_DATAGRAM as u64;
-/// The default on the loopback interface: a burst needs few datagrams of this length.
+/// The default `max_datagram` on the loopback interface. It is larger so that a burst needs fewer datagrams.
 const DEFAULT_LOOPBACK_DATAGRAM_BYTES: u64 = 16 << 10;
 
 pub(super) fn network(
@@ -55,7 +55,7 @@ pub(super) fn network(
         loopback: raw.loopback,
         receive_buffer: bytes(raw.receive_buffer.0),
         send_buffer: bytes(raw.send_buffer.0),
-        // The seal counts towards the longest datagram.
+        // Leave space for the authentication trailer, which counts towards the configured size.
         max_datagram: bytes(max_datagram) - key.map_or(0, |_| seal::SEAL_LEN),
         shared_memory: raw.shared_memory,
         key,
@@ -99,7 +99,7 @@ fn carrier(source: &SourceFile<'_>, file: &File) -> Result<GroupTransport, Confi
     Ok(GroupTransport::Aeron(options))
 }
 
-/// The permissions of a file for all other users of the host.
+/// The file mode bits for "other" users.
 const OTHER_USERS: u32 = 0o007;
 
 /// Reads the cluster's key. It has a file of its own, since the configuration is not secret.

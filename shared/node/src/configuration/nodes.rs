@@ -1,4 +1,5 @@
-//! The rules of the nodes: of each one, of each pair, and how many nodes of a role there may be.
+//! Validates the `[[node]]` entries: each node by itself, conflicts between nodes, and the number of nodes
+//! per role.
 
 use super::address::{NodeAddresses, ipv4_of};
 use super::host_names::HostNames;
@@ -15,13 +16,13 @@ use toml::Spanned;
 use wire::NodeId;
 use wire::command::MAX_LOGGERS;
 
-/// The most supervisors: each further one makes their decisions slower.
+/// The maximum number of supervisors. Each additional one slows their decisions.
 const MAX_SUPERVISORS: usize = 5;
-/// Levels of each side in a publisher's price-level feed, by default and at most.
+/// The default and maximum number of levels per side in a publisher's price-level feed.
 const DEFAULT_LEVELS: u8 = 5;
 const MAX_LEVELS: u8 = 100;
 
-/// The nodes of a file, with what [`NodeEntry`] does not have of them.
+/// The validated nodes, plus the per-node settings that [`NodeEntry`] does not hold.
 pub(super) struct Nodes {
     pub(super) nodes: Vec<NodeEntry>,
     pub(super) host_names: HostNames,
@@ -29,7 +30,7 @@ pub(super) struct Nodes {
     pub(super) admin: BTreeMap<NodeId, SocketAddr>,
 }
 
-/// The nodes of a file.
+/// Validates all `[[node]]` entries.
 pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Nodes, ConfigurationError> {
     let mut nodes: Vec<NodeEntry> = Vec::new();
     let mut names = HostNames::default();
@@ -86,7 +87,8 @@ pub(super) fn nodes(source: &SourceFile<'_>, file: &File) -> Result<Nodes, Confi
     Ok(Nodes { nodes, host_names: names, publishers, admin })
 }
 
-/// Checks that no name means a loopback address here, where other nodes have hosts of their own: on those hosts it would mean another one.
+/// In a multi-host cluster, rejects a host name that resolves to a loopback address here. The other hosts
+/// would resolve the name differently.
 fn check_names(source: &SourceFile<'_>, file: &File, nodes: &[NodeEntry]) -> Result<(), ConfigurationError> {
     if nodes.iter().filter_map(NodeEntry::known_host).all(|host| host.is_loopback()) {
         return Ok(());
@@ -133,7 +135,7 @@ fn check_groups(
     Ok(())
 }
 
-/// An address at which both nodes would listen. The same port of UDP and of TCP is no conflict.
+/// Finds an address that both nodes would bind. Using the same port for UDP and TCP is not a conflict.
 fn shared_address(
     one: &NodeEntry,
     other: &NodeEntry,
@@ -145,7 +147,8 @@ fn shared_address(
     };
     let tcp = |node: &NodeEntry| {
         let mut addresses = tcp_addresses(node, publishers.get(&node.id).copied().unwrap_or_default());
-        // Each host has an unspecified address of its own.
+        // Ignore wildcard addresses for metrics and market data, since nodes on different hosts can each bind
+        // the same one.
         for address in &mut addresses[FIRST_OF_ONE_HOST..] {
             address.take_if(|address| address.ip().is_unspecified());
         }
@@ -157,7 +160,7 @@ fn shared_address(
     both(&udp(one), &udp(other)).or_else(|| both(&tcp(one), &tcp(other)))
 }
 
-/// Where metrics and market data begin among the [`tcp_addresses`].
+/// The index in [`tcp_addresses`] at which the metrics and market data listeners start.
 const FIRST_OF_ONE_HOST: usize = 5;
 
 /// All addresses at which a node must accept connections.
@@ -168,8 +171,11 @@ fn tcp_addresses(node: &NodeEntry, publisher: PublisherSettings) -> [Option<Sock
 }
 
 impl Configuration {
-    /// The sequencers that accept connections at their `address`, by whose end supervisors notice that their process has ended. A single
-    /// one does not, since none could replace it; nor does one whose port another node needs for TCP.
+    /// The sequencers that accept TCP connections at their `address`, so that supervisors can detect a
+    /// process exit by the connection closing.
+    ///
+    /// A cluster's only sequencer is excluded, since nothing could replace it. So is a sequencer whose port
+    /// another node needs for TCP.
     pub fn watched_sequencers(&self) -> impl Iterator<Item = &NodeEntry> {
         let has_several = self.nodes_of(Role::Sequencer).nth(1).is_some();
         let is_taken = |port| {
@@ -214,7 +220,7 @@ fn check_counts(source: &SourceFile<'_>, file: &File, nodes: &[NodeEntry]) -> Re
     Ok(())
 }
 
-/// Why this cannot be the name of a node or a process, if it cannot.
+/// Returns an error message if `name` is not a valid node or process name.
 pub(super) fn name_error(name: &str, kind: &str) -> Option<String> {
     let name_fits = |b: u8| b.is_ascii_alphanumeric() || b == b'-' || b == b'_';
     let is_name = !name.is_empty() && name.len() <= 32 && name.bytes().all(name_fits);

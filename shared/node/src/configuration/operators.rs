@@ -1,4 +1,4 @@
-//! The operators of the running cluster, and what needs two of them.
+//! Validates the operators and the permissions that require approval by a second operator.
 
 use super::ConfigurationError;
 use super::raw::File;
@@ -7,7 +7,7 @@ use cluster::{OperatorPermission, Signer};
 use std::collections::BTreeSet;
 use wire::OperatorName;
 
-/// Bytes of a public key.
+/// The length of a public key, in bytes.
 pub const KEY_LEN: usize = 32;
 
 /// The configured operators. Without any, every process that reaches the control group can operate the
@@ -23,7 +23,7 @@ pub struct Operators {
 /// One operator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OperatorEntry {
-    /// The name that stands in the log.
+    /// The operator's name as recorded in the log.
     pub name: OperatorName,
     /// The Ed25519 public key that verifies this operator's signatures.
     pub key: [u8; KEY_LEN],
@@ -32,7 +32,7 @@ pub struct OperatorEntry {
 }
 
 impl OperatorEntry {
-    /// This operator, once its signature is verified.
+    /// Returns the operator as a `Signer`. Use this only after verifying the operator's signature.
     #[must_use]
     pub fn signer(&self) -> Signer<'_> {
         Signer { name: self.name, key: &self.key, may: &self.may }

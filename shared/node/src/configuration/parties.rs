@@ -1,4 +1,4 @@
-//! The rules of currencies, participants, accounts and sessions.
+//! Validates the configured currencies, participants, accounts and sessions.
 
 use super::ConfigurationError;
 use super::calendar::schedule;
@@ -20,9 +20,10 @@ use wire::{
     SessionId,
 };
 
-/// The most decimals of a currency.
+/// The maximum number of decimal places of a currency.
 const MAX_DECIMALS: u8 = 18;
-/// The largest amount of money, in units: sums of amounts stay far below the limit of an `i128`.
+/// The maximum amount of money, in the currency's smallest unit. It keeps sums of amounts far from
+/// overflowing an `i128`.
 const MAX_AMOUNT: i128 = 1_000_000_000_000_000_000_000_000_000_000;
 
 /// Checks that an id is unique and below the engine's limit.
@@ -37,7 +38,7 @@ fn check_id(ids: &mut BTreeSet<u32>, what: &str, id: u32, below: u32, limit: &st
     Ok(())
 }
 
-/// The currencies of a file.
+/// Validates the `[[currency]]` entries.
 pub(super) fn currencies(
     source: &SourceFile<'_>,
     file: &File,
@@ -63,7 +64,7 @@ pub(super) fn currencies(
     Ok(currencies)
 }
 
-/// The participants of a file.
+/// Validates the `[[participant]]` entries.
 pub(super) fn participants(
     source: &SourceFile<'_>,
     file: &File,
@@ -86,13 +87,13 @@ pub(super) fn participants(
     Ok(participants)
 }
 
-/// The participant of this number, if there is one.
+/// Checks that a participant with this id is configured.
 fn participant(participants: &[ParticipantEntry], id: u32) -> Result<ParticipantId, String> {
     let found = participants.iter().find(|entry| entry.id.0 == id);
     found.map(|entry| entry.id).ok_or_else(|| format!("no [[participant]] has the id {id}"))
 }
 
-/// The sessions of a file.
+/// Validates the `[[session]]` entries.
 pub(super) fn sessions(
     source: &SourceFile<'_>,
     file: &File,
@@ -138,11 +139,12 @@ pub(super) fn sessions(
     Ok(sessions)
 }
 
-/// The limits and the schedule of a session that has none of its own.
+/// The default limits and schedule from `[fix]`, which apply to sessions created at run time.
 pub(super) fn created_sessions(file: &File) -> (SessionLimits, SessionSchedule) {
     let plain: raw::Session =
         toml::from_str("id = 0\ncomp_id = \"\"").expect("a session with the keys that it must have");
-    // A value of `[fix]` that every session of the file overrides need not be valid by itself.
+    // The `[fix]` schedule may be invalid by itself if every configured session overrides it. Fall back to
+    // the default in that case.
     let schedule = schedule(file, &plain).unwrap_or_default();
     let limit = |value: u32| if value == 0 { u32::MAX } else { value };
     let (rate, in_flight) = (limit(file.fix.max_rate), limit(file.fix.max_in_flight));
@@ -215,7 +217,7 @@ fn copied(
     Ok(copies)
 }
 
-/// The ids and CompIDs of the sessions that one entry defines.
+/// Expands an entry into the ids and CompIDs of its sessions. An entry with `count` defines several.
 fn session_ids(raw: &raw::Session) -> Result<Vec<(u32, String)>, String> {
     let Some(count) = raw.count else { return Ok(vec![(raw.id, raw.comp_id.clone())]) };
     if count == 0 || raw.comp_id.matches('#').count() != 1 {
@@ -226,7 +228,7 @@ fn session_ids(raw: &raw::Session) -> Result<Vec<(u32, String)>, String> {
     Ok((raw.id..last).map(|id| (id, raw.comp_id.replace('#', &id.to_string()))).collect())
 }
 
-/// Whether and when a session's orders are cancelled after its client is gone.
+/// Validates a session's cancel-on-disconnect policy and grace period.
 fn cancel_on_disconnect(raw: &raw::Session) -> Result<CancelOnDisconnect, String> {
     let after = raw.cancel_after.map_or(Nanos(0), |after| after.0);
     let most = Nanos::from_millis(CancelOnDisconnect::MOST_AFTER_MS.into());
@@ -263,7 +265,7 @@ fn limits(fix: &raw::Fix, raw: &raw::Session) -> Result<SessionLimits, String> {
     Ok(limits)
 }
 
-/// The accounts of a file.
+/// Validates the `[[account]]` entries.
 pub(super) fn accounts(
     source: &SourceFile<'_>,
     file: &File,
@@ -307,7 +309,7 @@ pub(super) fn accounts(
     Ok(accounts)
 }
 
-/// The index of the first instrument that stands there twice.
+/// The index of the first duplicate instrument.
 fn repeated(instruments: impl Iterator<Item = InstrumentId>) -> Option<usize> {
     let mut seen = BTreeSet::new();
     instruments.enumerate().find(|(_, instrument)| !seen.insert(*instrument)).map(|(at, _)| at)
@@ -370,7 +372,8 @@ impl References<'_> {
         let raw = entry.get_ref();
         let limited = || -> Result<LimitsEntry, String> {
             let terms = raw.symbol.as_deref().map(|symbol| self.instrument(symbol)).transpose()?;
-            // Instruments can have different decimals: a limit for all of them is in whole numbers of the smallest unit.
+            // Instruments can differ in their quantity decimals, so a limit for all instruments is given as
+            // an integer in each one's smallest unit.
             let decimals = terms.map_or(0, InstrumentTerms::quantity_decimals);
             let limit = |name, given: &Option<raw::Quantity>| match given {
                 Some(given) => quantity(name, given, decimals),

@@ -1,4 +1,4 @@
-//! The corridors of instruments, and how their auctions end.
+//! Validates instruments' price corridors and the settings for ending auctions.
 
 use super::ConfigurationError;
 use super::raw::{self, File};
@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use wire::auction::{Corridor, PriceControls};
 use wire::{InstrumentId, Nanos};
 
-/// The call after a volatility interruption, unless `interruption` is given.
+/// The default length of the auction call phase after a volatility interruption.
 const INTERRUPTION_MS: u32 = 120_000;
 
-/// The controls of the instruments that have any.
+/// Validates the price controls. Instruments without any are omitted from the result.
 pub(super) fn price_controls(
     source: &SourceFile<'_>,
     file: &File,

@@ -1,4 +1,4 @@
-//! The rules of processes that host several nodes, and what an operator should know about such a layout.
+//! Validates processes that host several nodes, and warns about layouts that reduce fault tolerance.
 
 use super::raw::File;
 use super::source::SourceFile;
@@ -8,10 +8,10 @@ use cluster::Role;
 use std::collections::{BTreeMap, BTreeSet};
 use toml::Spanned;
 
-/// A process that hosts several nodes. A node without one runs in a process of its own.
+/// A process that hosts several nodes. A node that is not listed in any such entry runs in its own process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProcessEntry {
-    /// Its name. No node has the same.
+    /// The process name, which differs from all node names.
     pub name: String,
     /// The names of the nodes on each of its threads.
     pub threads: Vec<Vec<String>>,
@@ -23,14 +23,14 @@ impl ProcessEntry {
         self.threads.iter().flatten().map(String::as_str)
     }
 
-    /// Whether it hosts the node of this name.
+    /// Whether this process hosts the named node.
     #[must_use]
     pub fn hosts(&self, node: &str) -> bool {
         self.nodes().any(|hosted| hosted == node)
     }
 }
 
-/// The processes of a file.
+/// Validates the `[[process]]` entries.
 pub(super) fn processes(
     source: &SourceFile<'_>,
     file: &File,
@@ -90,18 +90,22 @@ pub(super) fn processes(
     Ok(processes)
 }
 
-/// The roles of which a cluster needs a majority; of the others, one node is enough.
+/// The roles that need a majority of their nodes running. For the other roles, one node is enough.
 const MAJORITY_ROLES: [Role; 2] = [Role::Logger, Role::Supervisor];
 /// The roles without which no order is executed.
 const CORE_ROLES: [Role; 5] = [Role::Sequencer, Role::Engine, Role::Logger, Role::Gateway, Role::Supervisor];
 
-/// With so many cores a process has one for each of three threads, and as many for disks, indexes and the network.
+/// The number of CPU cores from which a process is split into three threads: one core per thread, and three
+/// more for disks, indexes and the network.
 const CORES_FOR_THREADS: usize = 6;
 
 impl Configuration {
-    /// The threads of a process on a host where it may use so many cores. Those of `nodes` share one, unless there are enough cores
-    /// for the gateways and the engines to have their own: each takes about a third of an order's time. Nodes that are pinned or do
-    /// not sleep stay together, since their cores were counted for that.
+    /// Assigns a process's nodes to threads, given the number of CPU cores available on its host.
+    ///
+    /// Nodes listed under `nodes` share one thread by default. With enough cores, the gateways get one thread
+    /// and the engines another, since each role accounts for about a third of an order's processing time. The
+    /// process is not split if any node is pinned or does not block when idle, because its cores were
+    /// budgeted for one thread.
     #[must_use]
     pub fn threads_of(&self, process: &ProcessEntry, cores: usize) -> Vec<Vec<String>> {
         let hosted: Vec<_> = process.nodes().filter_map(|name| self.node(name).ok()).collect();
@@ -122,13 +126,13 @@ impl Configuration {
         threads.into_values().collect()
     }
 
-    /// The process of this name.
+    /// Looks up a process by name.
     #[must_use]
     pub fn process(&self, name: &str) -> Option<&ProcessEntry> {
         self.processes.iter().find(|process| process.name == name)
     }
 
-    /// The process that hosts a node, if it shares one.
+    /// The shared process that hosts `node`, or `None` if the node runs in its own.
     #[must_use]
     pub fn process_of(&self, node: &NodeEntry) -> Option<&ProcessEntry> {
         self.processes.iter().find(|process| process.hosts(&node.name))
@@ -140,14 +144,16 @@ impl Configuration {
         self.process_of(node).map_or(&node.name, |process| &process.name)
     }
 
-    /// Whether two nodes fail together. Processes on one machine for trying stand for hosts of their own.
+    /// Whether two nodes are in the same failure domain. In a trial cluster on loopback addresses, each
+    /// process counts as a separate host.
     #[must_use]
     pub fn share_host(&self, one: &NodeEntry, other: &NodeEntry) -> bool {
         self.process_name(one) == self.process_name(other)
             || one.address.ip() == other.address.ip() && !one.address.ip().is_loopback()
     }
 
-    /// One node of each host, which probes the links to the other hosts: its supervisor, or else its first node of the core.
+    /// Picks one node per host to probe the links to other hosts: the host's supervisor, or else its first
+    /// logger, sequencer, engine or gateway.
     #[must_use]
     pub fn probers(&self) -> Vec<&NodeEntry> {
         let roles = [Role::Supervisor, Role::Logger, Role::Sequencer, Role::Engine, Role::Gateway];
@@ -160,14 +166,15 @@ impl Configuration {
         probers
     }
 
-    /// The host of a node, for people: its name or address, or on one machine the process that stands for a host.
+    /// A display label for a node's host: its name or address, or the process name if the node has a loopback
+    /// address.
     #[must_use]
     pub fn host_label(&self, node: &NodeEntry) -> String {
         if node.address.ip().is_loopback() { self.process_name(node).to_owned() } else { self.host_of(node) }
     }
 
-    /// The names of all processes of the cluster, those with a single node included, in the order in which
-    /// their nodes stand in the file.
+    /// The names of all processes, including single-node ones, in the order in which their nodes appear in
+    /// the file.
     #[must_use]
     pub fn process_names(&self) -> Vec<&str> {
         let mut names: Vec<&str> = Vec::new();
@@ -180,8 +187,8 @@ impl Configuration {
         names
     }
 
-    /// What an operator should know about nodes that share a process: which failure of a single process stops
-    /// the exchange although further nodes of the role exist.
+    /// Returns warnings about the layout, chiefly about a process that is a single point of failure for a
+    /// role that has redundant nodes.
     #[must_use]
     pub fn process_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
@@ -192,7 +199,7 @@ impl Configuration {
                 let hosted = self.nodes_of(role).filter(|node| process.hosts(&node.name)).count();
                 let left = all - hosted;
                 let is_enough = if MAJORITY_ROLES.contains(&role) { left > all / 2 } else { left > 0 };
-                // The only node of a role cannot be replaced anyway.
+                // Do not warn about a role with a single node, which has no redundancy in any layout.
                 if all == 1 || hosted == 0 || is_enough {
                     continue;
                 }

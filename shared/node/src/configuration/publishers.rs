@@ -1,4 +1,4 @@
-//! What a publisher offers beside its groups: the format of its feed, and market data over FIX.
+//! Publisher settings other than the multicast groups: the feed format and market data over FIX.
 
 use super::{Configuration, NodeEntry, raw};
 use cluster::Role;
@@ -12,7 +12,8 @@ pub enum FeedFormat {
     /// ITCH 5.0, whose prices and quantities have 32 bits.
     #[default]
     Itch,
-    /// The same messages with fields that hold every price, quantity and symbol of the exchange.
+    /// The ITCH messages, with fields widened to fit every price, quantity and symbol that the exchange
+    /// supports.
     Wide,
 }
 
@@ -22,9 +23,9 @@ pub enum FeedFormat {
 pub struct PublisherSettings {
     /// The format of its order-by-order feed.
     pub feed_format: FeedFormat,
-    /// Where it serves market data over FIX.
+    /// Where the publisher serves market data over FIX.
     pub market_fix: Option<SocketAddr>,
-    /// Where it does so under TLS.
+    /// Where the publisher serves market data over FIX with TLS.
     pub market_fix_tls: Option<SocketAddr>,
 }
 
@@ -37,12 +38,13 @@ impl Configuration {
 }
 
 impl PublisherSettings {
-    /// Its addresses for FIX clients.
+    /// The addresses at which the publisher listens for FIX clients.
     pub(super) fn listeners(&self) -> impl Iterator<Item = SocketAddr> + use<> {
         self.market_fix.into_iter().chain(self.market_fix_tls)
     }
 
-    /// Why a node cannot have these settings, if it cannot. `own` are its other TCP addresses.
+    /// Returns an error message if these settings are invalid for `node`. `own` lists the node's other TCP
+    /// addresses.
     pub(super) fn error(
         &self,
         node: &raw::Node,

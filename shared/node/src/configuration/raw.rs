@@ -1,6 +1,7 @@
 //! The keys of the configuration file and their defaults, before any rule is checked.
 //!
-//! `scripts/reference` turns the comments and defaults of each table into the manual's list of keys, so write them for users.
+//! `scripts/reference` turns the comments and defaults of each table into the manual's list of keys, so write
+//! them for users.
 
 #![allow(
     clippy::doc_markdown,
@@ -12,7 +13,7 @@ mod market;
 
 #[cfg(feature = "exchange")]
 pub(super) use market::*;
-// Another application only notices these keys, to reject them by name.
+// Without the exchange, these keys are accepted but not parsed, so that validation can reject them by name.
 #[cfg(not(feature = "exchange"))]
 use serde::de::{
     IgnoredAny as Account, IgnoredAny as Calendar, IgnoredAny as Currency, IgnoredAny as Day,
@@ -99,13 +100,14 @@ pub(super) struct Cluster {
     pub(super) data: PathBuf,
     /// The name of the service that the cluster runs instead of the exchange.
     pub(super) application: Option<String>,
-    /// With `true`, consecutive transfers of a batch share [one event and its number](../wallet.md#compact-events). Off unless
-    /// it is given; `lockstep init` writes it.
+    /// With `true`, consecutive transfers of a batch share [one event and its
+    /// number](../wallet.md#compact-events). Off unless it is given; `lockstep init` writes it.
     #[serde(default)]
     pub(super) compact_events: bool,
 }
 
-/// A table whose keys are all optional. Defaults are written as in the file.
+/// Defines a TOML table whose keys are all optional. Defaults use the same notation as the configuration
+/// file.
 macro_rules! section {
     ($(#[$doc:meta])* $name:ident { $($(#[$key_doc:meta])* $key:ident: $type:ty $(= $default:literal)?,)* }) => {
         $(#[$doc])*
@@ -134,8 +136,8 @@ section! {
         transport: Transport = "multicast",
         /// See `[network.aeron]`.
         aeron: Aeron,
-        /// The address of the interface for multicast. Needed only if that is not the interface of the node's `address`; each host's
-        /// file then differs in this line.
+        /// The address of the interface for multicast. Needed only if that is not the interface of the node's
+        /// `address`; each host's file then differs in this line.
         interface: Option<Ipv4Addr>,
         /// Multicast with 0 stays on the host, and with 1 in the network. Add 1 for each router.
         ttl: u32 = 0,
@@ -151,7 +153,8 @@ section! {
         shared_memory: bool = false,
         /// The file with the cluster key, which authenticates the nodes.
         key: Option<PathBuf>,
-        /// Where nodes listen, if not at the host of their `address`: `"0.0.0.0"` in containers and with address translation.
+        /// Where nodes listen, if not at the host of their `address`: `"0.0.0.0"` in containers and with
+        /// address translation.
         listen: Option<Ipv4Addr>,
         /// Without multicast, processes find each other at this UDP port plus the `id` of their first node.
         discovery_port: u16 = 31_500,
@@ -183,17 +186,19 @@ section! {
         repair_retry: Duration = "5ms",
         /// Interval of the leading sequencer's heartbeats.
         lead: Duration = "5ms",
-        /// Interval of the hot engine's heartbeats. By default a fifth of `takeover`, from 2ms to 20ms; 2ms with `standby = "muted"`.
+        /// Interval of the hot engine's heartbeats. By default a fifth of `takeover`, from 2ms to 20ms; 2ms
+        /// with `standby = "muted"`.
         beat: Option<Duration>,
-        /// Silence of the hot engine after which its successor takes over: at least twice `beat`. By default two fifths of `failover`,
-        /// from 10ms to 100ms. With `standby = "muted"` clients wait for it, and the default is 10ms; dedicated cores allow 400us with a
-        /// `beat` of 100us.
+        /// Silence of the hot engine after which its successor takes over: at least twice `beat`. By default
+        /// two fifths of `failover`, from 10ms to 100ms. With `standby = "muted"` clients wait for it, and
+        /// the default is 10ms; dedicated cores allow 400us with a `beat` of 100us.
         takeover: Option<Duration>,
-        /// After needless takeovers the successor waits up to this many times as long; with `standby = "muted"` at most 200ms. 1 turns
-        /// that off.
+        /// After needless takeovers the successor waits up to this many times as long; with
+        /// `standby = "muted"` at most 200ms. 1 turns that off.
         takeover_backoff: u32 = 20,
-        /// Silence of the leading sequencer after which the supervisors replace it: at least four times `lead` and `heartbeat`. They
-        /// notice the exit of its process at once. After eight times this, a silent gateway's clients count as disconnected.
+        /// Silence of the leading sequencer after which the supervisors replace it: at least four times
+        /// `lead` and `heartbeat`. They notice the exit of its process at once. After eight times this, a
+        /// silent gateway's clients count as disconnected.
         failover: Duration = "250ms",
         /// Interval at which supervisors repeat who may lead.
         grant: Duration = "50ms",
@@ -202,8 +207,8 @@ section! {
     }
 }
 section! {
-    /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. Gateways reject new orders from 90 % of `commands`,
-    /// `engine` or `uncommitted` until it is below 70 %.
+    /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. Gateways reject new orders
+    /// from 90 % of `commands`, `engine` or `uncommitted` until it is below 70 %.
     Rings {
         /// Frames that a sequencer keeps for retransmission.
         sequenced: usize = 65_536,
@@ -215,9 +220,9 @@ section! {
         engine: usize = 32_768,
         /// Messages that a receiver holds while an earlier one is missing.
         reorder: usize = 8_192,
-        /// Frames that are stamped and not committed: any number from 1 to 1048576, below all of the above except `commands`. A new
-        /// exchange starts with a command for each entry of this file, and all must fit: 10,000 instruments need 10240 here and 16384 for
-        /// `reorder`.
+        /// Frames that are stamped and not committed: any number from 1 to 1048576, below all of the above
+        /// except `commands`. A new exchange starts with a command for each entry of this file, and all must
+        /// fit: 10,000 instruments need 10240 here and 16384 for `reorder`.
         uncommitted: usize = 4_096,
     }
 }
@@ -230,17 +235,19 @@ section! {
         segment: Size = "64MiB",
         /// Interval of each logger's background syncs. Loggers take turns.
         sync_every: Duration = "50ms",
-        /// With `"since-snapshot"`, the log and the events before the oldest kept snapshot move to the archive.
+        /// With `"since-snapshot"`, the log and the events before the oldest kept snapshot move to the
+        /// archive.
         retain: Retain = "all",
-        /// How much a logger reads again each second to find damage. With 0B it finds only what readers report.
+        /// How much a logger reads again each second to find damage. With 0B it finds only what readers
+        /// report.
         scrub_rate: Size = "2MiB",
     }
 }
 section! {
     /// `[snapshot]`
     Snapshot {
-        /// A snapshot is taken after this many frames (100 or more). 0 turns that off. A host that starts again needs about 4 seconds
-        /// for each million since the last one.
+        /// A snapshot is taken after this many frames (100 or more). 0 turns that off. A host that starts
+        /// again needs about 4 seconds for each million since the last one.
         commands: u64 = 4_000_000,
         /// It is also taken after this time (1s or more), if anything happened. 0s turns that off.
         every: Duration = "1h",
@@ -253,14 +260,15 @@ section! {
 section! {
     /// `[archive]`: see [Disk space](../runbook.md#disk-space).
     Archive {
-        /// An existing directory for what nodes no longer keep on their own disk. Without it a logger's archive stays beside its log, and
-        /// what the next four keys limit is deleted.
+        /// An existing directory for what nodes no longer keep on their own disk. Without it a logger's
+        /// archive stays beside its log, and what the next four keys limit is deleted.
         directory: Option<PathBuf>,
         /// How long publishers keep their feed and candles, as in `"30d"` (2d or more).
         feed: Kept = "all",
         /// How long web nodes keep the history of trades, candles, orders and accounts.
         history: Kept = "all",
-        /// How long web nodes keep the postings of the ledger. A request whose postings are gone is still executed only once.
+        /// How long web nodes keep the postings of the ledger. A request whose postings are gone is still
+        /// executed only once.
         postings: Kept = "all",
         /// How long reporters keep reports in a directory.
         reports: Kept = "all",
@@ -269,7 +277,8 @@ section! {
 section! {
     /// `[backup]`: see [Backup and restore](../../guides/backup-and-restore.md).
     Backup {
-        /// Where the leading supervisor keeps a backup: a directory that all supervisors' hosts have mounted, or `"s3://bucket/folder"`.
+        /// Where the leading supervisor keeps a backup: a directory that all supervisors' hosts have mounted,
+        /// or `"s3://bucket/folder"`.
         to: Option<String>,
         /// The time between two runs: 1s or more.
         every: Duration = "15min",
@@ -292,10 +301,12 @@ section! {
     }
 }
 section! {
-    /// `[engine]`: the numbers, except `levels`, are the [limits](../configuration.md#limits-of-the-exchange) of a new exchange.
+    /// `[engine]`: the numbers, except `levels`, are the [limits](../configuration.md#limits-of-the-exchange)
+    /// of a new exchange.
     Engine {
-        /// With `"echo"` the hot engine's successor publishes too: a failure leaves no gap, every event is sent twice, and clients can
-        /// get the reports of a faulty successor. With `"muted"` it publishes nothing.
+        /// With `"echo"` the hot engine's successor publishes too: a failure leaves no gap, every event is
+        /// sent twice, and clients can get the reports of a faulty successor. With `"muted"` it publishes
+        /// nothing.
         standby: Standby = "echo",
         /// While two engines differ, gateways `"halt"` new orders and replaces, or `"follow"` the hot engine.
         divergence: Divergence = "halt",
@@ -352,7 +363,8 @@ section! {
         resend_messages: usize = 65_536,
         /// The same in bytes.
         resend_bytes: Size = "32MiB",
-        /// By default one for each session, and 1,024 more. A gateway raises its limit of open files as far as it may.
+        /// By default one for each session, and 1,024 more. A gateway raises its limit of open files as far
+        /// as it may.
         max_connections: Option<usize>,
         /// Messages a second of one session. Above it, all but cancels are rejected. 0 is no limit.
         max_rate: u32 = 10_000,
@@ -362,8 +374,8 @@ section! {
         max_in_flight: u32 = 4_096,
         /// Connections from one address, or one /64 network of IPv6. By default there is no limit.
         max_per_address: Option<usize>,
-        /// Load balancers before the gateways, as in `["10.0.3.0/24"]`. Their connections must begin with a header of the PROXY
-        /// protocol, version 1 or 2, whose address then counts as the client's.
+        /// Load balancers before the gateways, as in `["10.0.3.0/24"]`. Their connections must begin with a
+        /// header of the PROXY protocol, version 1 or 2, whose address then counts as the client's.
         proxies: Proxies,
         /// Connections without an accepted Logon.
         max_strangers: usize = 256,
@@ -386,8 +398,9 @@ section! {
 section! {
     /// `[ids]`: each gateway's index of used ids.
     Ids {
-        /// The most memory for the filters of client order ids (1MiB or more), and as much for those of the ledger. An id takes 1.5
-        /// bytes, one of the ledger 3, so the default suffices for a billion orders. With less, more requests read the disk. A change applies to new files.
+        /// The most memory for the filters of client order ids (1MiB or more), and as much for those of the
+        /// ledger. An id takes 1.5 bytes, one of the ledger 3, so the default suffices for a billion orders.
+        /// With less, more requests read the disk. A change applies to new files.
         memory: Size = "2GiB",
     }
 }
@@ -409,18 +422,20 @@ section! {
         max_connections: usize = 20_000,
         /// Connections from one address.
         max_per_address: usize = 1_000,
-        /// Requests a second without a key from one address, and as many subscriptions. They may come in one burst.
+        /// Requests a second without a key from one address, and as many subscriptions. They may come in one
+        /// burst.
         max_rate: u32 = 200,
         /// The same with one key.
         max_key_rate: u32 = 1_000,
         /// The same with all keys of a customer together, from rules 7. By default twice `max_key_rate`.
         max_customer_rate: Option<u32>,
-        /// Threads of a web node for orders and transfers, 1 to 64. By default half of the cores that it may use, and at most 4.
+        /// Threads of a web node for orders and transfers, 1 to 64. By default half of the cores that it may
+        /// use, and at most 4.
         threads: Option<usize>,
         /// Blocked addresses, as in `["10.1.2.3", "2001:db8::7"]`.
         block: Vec<IpAddr>,
-        /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the last other address in `X-Forwarded-For` counts as the
-        /// client's.
+        /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the last other address in
+        /// `X-Forwarded-For` counts as the client's.
         proxies: Proxies,
         /// Origins whose pages may use the API, as in `["https://desk.example"]`.
         origins: Vec<String>,
@@ -468,7 +483,7 @@ impl<'de> Deserialize<'de> for Kept {
     }
 }
 
-/// What carries the groups.
+/// The transport that carries the stream groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Transport {
@@ -484,7 +499,8 @@ impl Transport {
     }
 }
 
-/// `[streams]`: a multicast group and port for each, as in `"239.255.42.1:31001"`, that nothing else in the network uses.
+/// `[streams]`: a multicast group and port for each, as in `"239.255.42.1:31001"`, that nothing else in the
+/// network uses.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Streams {
@@ -546,7 +562,8 @@ pub(super) struct Relay {
     pub(super) authority: PathBuf,
 }
 
-/// `[[node]]`: a cluster needs a sequencer, an engine, a gateway, 1, 3, 5 or 7 loggers, and 1, 3 or 5 supervisors.
+/// `[[node]]`: a cluster needs a sequencer, an engine, a gateway, 1, 3, 5 or 7 loggers, and 1, 3 or 5
+/// supervisors.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Node {
@@ -560,8 +577,8 @@ pub(super) struct Node {
     pub(super) address: HostPort,
     /// In place of `network.listen`.
     pub(super) listen: Option<Ipv4Addr>,
-    /// Engines, required: `"hot"` for exactly one, `"warm"` for the others. The hot one is named first, unless another one shares a process
-    /// with the leading sequencer.
+    /// Engines, required: `"hot"` for exactly one, `"warm"` for the others. The hot one is named first,
+    /// unless another one shares a process with the leading sequencer.
     pub(super) mode: Option<EngineMode>,
     /// Sequencers, required: where gateways send commands.
     pub(super) commands: Option<HostPort>,
@@ -577,7 +594,8 @@ pub(super) struct Node {
     pub(super) feed: Option<SocketAddrV4>,
     /// Publishers: the group for the best levels of each book.
     pub(super) depth: Option<SocketAddrV4>,
-    /// Publishers without multicast: the IPv4 addresses that get `feed` and `depth`, at the ports of these groups.
+    /// Publishers without multicast: the IPv4 addresses that get `feed` and `depth`, at the ports of these
+    /// groups.
     #[serde(default)]
     pub(super) consumers: Vec<Ipv4Addr>,
     /// Publishers: the levels in `depth`, 1 to 100. By default 5.
@@ -627,6 +645,7 @@ pub(super) struct Operator {
     pub(super) name: String,
     /// The public key that `lockstep operator` prints.
     pub(super) key: String,
-    /// Permissions: `market`, `money`, `members`, `nodes`, `recovery`, `signup`: see [Permissions](permissions.md).
+    /// Permissions: `market`, `money`, `members`, `nodes`, `recovery`, `signup`: see
+    /// [Permissions](permissions.md).
     pub(super) may: Vec<OperatorPermission>,
 }

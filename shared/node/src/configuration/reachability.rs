@@ -1,4 +1,5 @@
-//! How nodes are reached in clouds and containers: without multicast, and at another address than the one at which they listen.
+//! Settings for clouds and containers, where multicast may be unavailable and a node's bind address may
+//! differ from its advertised address.
 
 use super::raw::{File, Transport};
 use super::source::SourceFile;
@@ -14,7 +15,7 @@ pub(super) struct Reachability {
     has_multicast: bool,
     discovery_port: u16,
     listen: BTreeMap<NodeId, Ipv4Addr>,
-    /// Each group of market data, and a consumer of it.
+    /// Pairs of a market data group and the unicast address of one of its consumers.
     consumers: Vec<(SocketAddrV4, SocketAddrV4)>,
 }
 
@@ -76,7 +77,7 @@ impl Configuration {
         self.extensions.reachability.has_multicast
     }
 
-    /// `network.discovery_port`. A node's own port is higher by its id.
+    /// The base port `network.discovery_port`. A node's discovery port is this plus its id.
     #[must_use]
     pub fn discovery_port(&self) -> u16 {
         self.extensions.reachability.discovery_port
@@ -88,7 +89,8 @@ impl Configuration {
         self.extensions.reachability.listen.get(&node.id).copied()
     }
 
-    /// Where a node listens for one of its addresses. `listen` takes the place of the host of its `address`, and of no other.
+    /// The bind address for one of a node's advertised addresses. `listen` replaces the IP address only if it
+    /// equals that of the node's `address`.
     #[must_use]
     pub fn listen_address(&self, node: &NodeEntry, address: impl Into<SocketAddr>) -> SocketAddr {
         let address = address.into();
@@ -96,7 +98,7 @@ impl Configuration {
         host.map_or(address, |host| (host, address.port()).into())
     }
 
-    /// The network, if the transport does without multicast.
+    /// The unicast network, or `None` if the transport uses multicast.
     pub(crate) fn unicast(&self) -> Option<Unicast> {
         (!self.uses_multicast()).then(|| {
             let address = |node: &NodeEntry| (node.id, self.route(node, self.discovery_address(node)));
@@ -113,7 +115,8 @@ impl Configuration {
         SocketAddrV4::new(*node.address.ip(), self.discovery_port().saturating_add(node.id.0))
     }
 
-    /// Lets others find the process that runs these nodes, at the discovery port of the first one.
+    /// Starts serving unicast discovery for the process that runs `nodes`, on the first node's discovery
+    /// port.
     pub(crate) fn serve_discovery(&self, nodes: &[&NodeEntry]) {
         if let (Some(unicast), Some(first)) = (self.unicast(), nodes.first()) {
             let mut address = self.discovery_address(first);

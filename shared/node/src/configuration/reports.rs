@@ -1,4 +1,4 @@
-//! The rules of reports: where reporters store them, and how they are split into files.
+//! Validates `[reports]`: where reporters store reports, and how they are split into files.
 
 use super::ConfigurationError;
 use super::raw::File;
@@ -15,11 +15,11 @@ const INTERVAL_LIMITS: std::ops::RangeInclusive<Nanos> =
 /// Where and how often reporters write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reports {
-    /// A directory, or the URL of a bucket. A relative directory begins in the data directory of the node.
+    /// A directory or a bucket URL. A relative path is resolved against the node's data directory.
     pub store: String,
-    /// Rows after which the next files begin. A file can have a few more.
+    /// The row count at which the reporter rolls over to new files. A file may slightly exceed it.
     pub rows: usize,
-    /// Time after which an event is in the files, at the latest.
+    /// The maximum delay before an event is written to the report files.
     pub every: Nanos,
 }
 

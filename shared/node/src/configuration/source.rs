@@ -1,5 +1,5 @@
-//! The text of the configuration file: how it is read, and errors that name the line and, for a misspelt key,
-//! the one that was meant.
+//! Reads and parses the configuration file. Errors give the line number and suggest a correction for a
+//! misspelt key.
 
 use super::ConfigurationError;
 use super::raw::File;
@@ -10,13 +10,13 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer};
 use wire::TextError;
 
-/// Some editors write it at the beginning of a file.
+/// Some editors put this character at the start of a file.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 const NO_BREAK_SPACE: char = '\u{a0}';
 /// A known word is suggested if it is at least this similar (1 is equal).
 const MIN_SIMILARITY: f64 = 0.75;
 
-/// Reads the file.
+/// Reads the file, with a helpful error if it is not UTF-8.
 pub(super) fn load(path: &Path) -> Result<String, ConfigurationError> {
     let unreadable = |source| ConfigurationError::Unreadable { path: path.to_owned(), source };
     let bytes = std::fs::read(path).map_err(unreadable)?;
@@ -36,7 +36,7 @@ pub(super) fn load(path: &Path) -> Result<String, ConfigurationError> {
     })
 }
 
-/// Parses the text, without the rules for its values.
+/// Parses the TOML without validating its values.
 pub(super) fn parse(path: &Path, text: &str) -> Result<File, ConfigurationError> {
     let file = DeTable::parse(text).and_then(|mut table| {
         table.get_mut().iter_mut().for_each(|(_, value)| trim(value.get_mut()));
@@ -61,7 +61,7 @@ pub(super) fn parse(path: &Path, text: &str) -> Result<File, ConfigurationError>
     })
 }
 
-/// Removes the byte order mark and old line ends. Lines keep their numbers.
+/// Removes the byte order mark and converts CR-only line endings. Line numbers are preserved.
 pub(super) fn normalize(text: &str) -> Cow<'_, str> {
     let text = text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text);
     // Some old programs end lines with a carriage return alone.
@@ -72,7 +72,7 @@ pub(super) fn normalize(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Removes blanks at both ends of every text value. A no-break space counts as a blank.
+/// Trims whitespace, including no-break spaces, from every string value.
 fn trim(value: &mut DeValue<'_>) {
     match value {
         DeValue::String(text) if text.contains(NO_BREAK_SPACE) || text.trim().len() < text.len() => {
@@ -101,7 +101,7 @@ fn line_at(text: &str, offset: usize) -> Option<&str> {
     text[begin..].lines().next()
 }
 
-/// Finds what word processors and web pages put into a copied line.
+/// Returns a hint if the line has copy-and-paste artefacts: a code fence, curly quotes or a no-break space.
 fn typography(line: &str) -> Option<String> {
     let line = line.split('#').next()?;
     if line.starts_with("```") {
@@ -115,7 +115,7 @@ fn typography(line: &str) -> Option<String> {
     })
 }
 
-/// Converts a text into one of the log's ASCII fields, or says why it cannot be one.
+/// Converts a string to one of the log's ASCII field types, or explains why it is invalid.
 pub(super) fn ascii<T>(text: &str, new: impl Fn(&[u8]) -> Result<T, TextError>) -> Result<T, String> {
     match text.chars().find(|letter| !letter.is_ascii()) {
         Some(letter) => Err(format!("holds \"{letter}\": only ASCII is allowed")),
@@ -131,20 +131,20 @@ pub(super) fn expand_home(path: &Path) -> PathBuf {
     }
 }
 
-/// The file that is being validated. It makes the errors that name file and line, and resolves the paths in
-/// it.
+/// The file being validated. Used to build errors with a file name and line number, and to resolve relative
+/// paths.
 pub(super) struct SourceFile<'a> {
     pub(super) path: &'a Path,
     pub(super) text: &'a str,
 }
 
 impl SourceFile<'_> {
-    /// Resolves a path: `~` is the home directory, and a relative path begins in the folder of the file.
+    /// Expands `~` and resolves a relative path against the configuration file's directory.
     pub(super) fn resolve(&self, path: &Path) -> PathBuf {
         self.path.parent().unwrap_or(Path::new("")).join(expand_home(path))
     }
 
-    /// An error at this byte of the text.
+    /// Builds an error for the line that contains the byte `offset`.
     fn error_at_offset(&self, offset: usize, reason: impl Into<String>) -> ConfigurationError {
         let line = self.text[..offset.min(self.text.len())].matches('\n').count() + 1;
         ConfigurationError::Refused { path: self.path.to_owned(), line, reason: reason.into() }
@@ -155,7 +155,7 @@ impl SourceFile<'_> {
         self.error_at_offset(value.span().start, reason)
     }
 
-    /// An error at the first line that holds this text, for values whose line the parser does not keep.
+    /// Builds an error for the first line that contains `key`. Used for values that have no parser span.
     pub(super) fn error_near(&self, key: &str, reason: impl Into<String>) -> ConfigurationError {
         self.error_at_offset(self.text.find(key).unwrap_or(0), reason)
     }

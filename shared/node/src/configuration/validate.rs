@@ -1,5 +1,5 @@
-//! The rules of the configuration. Those of nodes, network, parties, instruments and calendars have files of
-//! their own.
+//! Validates the raw configuration. Nodes, the network, parties, instruments and calendars are validated in
+//! their own modules.
 
 use super::Standby;
 use super::archive::archive;
@@ -21,9 +21,9 @@ use std::path::Path;
 use toml::Spanned;
 use wire::Nanos;
 
-/// Heartbeats of a sequencer that must be missed before it counts as gone.
+/// The minimum `failover` timeout, in sequencer heartbeat intervals.
 const HEARTBEATS_BEFORE_FAILOVER: u64 = 4;
-/// Heartbeats of the hot engine that must be missed before its successor takes over.
+/// The minimum `takeover` timeout, in hot engine heartbeat intervals.
 const HEARTBEATS_BEFORE_TAKEOVER: u64 = 2;
 /// The defaults of `beat` and `takeover`, by `engine.standby`.
 const MUTED_BEAT: Nanos = Nanos::from_millis(2);
@@ -31,21 +31,22 @@ const MUTED_TAKEOVER: Nanos = Nanos::from_millis(10);
 const ECHO_BEAT: Nanos = Nanos::from_millis(20);
 const ECHO_TAKEOVER: Nanos = Nanos::from_millis(100);
 
-/// The fewest commands between two snapshots: each snapshot is a command itself.
+/// The minimum number of commands between snapshots. A floor is needed because each snapshot is itself
+/// triggered by a command.
 const MIN_SNAPSHOT_COMMANDS: u64 = 100;
-/// The most snapshots that a node keeps: a list of them must fit one message.
+/// The maximum number of snapshots that a node keeps, so that their list fits in one message.
 const MAX_SNAPSHOTS: usize = 64;
 
-/// The lowest `memory` of the index of used ids, in bytes.
+/// The minimum value of `ids.memory`, in bytes.
 const MIN_ID_MEMORY_BYTES: u64 = 1 << 20;
 
-/// Connections in addition to one for each session, by default.
+/// The default `max_connections` is the number of sessions plus this.
 const DEFAULT_SPARE_CONNECTIONS: usize = 1_024;
 /// Limits of `max_logon`, in bytes.
 const LOGON_BYTES: std::ops::RangeInclusive<u64> = 512..=1 << 20;
 /// The highest `max_before_logon`, in bytes.
 const MAX_BEFORE_LOGON_BYTES: u64 = 16 << 20;
-/// The lowest `max_unsent`, in bytes: a burst of reports fills this much for any client.
+/// The minimum `max_unsent`, in bytes. A burst of reports can queue this much even for a fast client.
 const MIN_UNSENT_BYTES: u64 = 64 << 10;
 /// Limits of `failed_logon_wait`, in nanoseconds. A client that mistyped its password waits this long.
 const FAILED_LOGON_WAIT_NS: std::ops::RangeInclusive<u64> = Nanos::SECOND.0..=3_600 * Nanos::SECOND.0;
@@ -185,7 +186,8 @@ pub(super) fn configuration(
     Ok(configuration)
 }
 
-/// A program would take the files of another application for those of another cluster, and name no cause.
+/// Checks that the configuration is for this program's application. Otherwise the program would treat the
+/// data files as another cluster's, without pointing to the real cause.
 fn check_application(
     source: &SourceFile<'_>,
     file: &raw::File,
@@ -281,7 +283,7 @@ fn rings(source: &SourceFile<'_>, rings: &raw::Rings) -> Result<Rings, Configura
         return Err(source.error_in("rings", "uncommitted", reason));
     }
     // A new epoch may replace all uncommitted frames, and a receiver that missed them must still be able to
-    // have them repaired.
+    // get them retransmitted.
     for (name, len) in named.into_iter().filter(|(name, _)| *name != "commands") {
         if len <= rings.uncommitted {
             let reason = format!(
@@ -308,12 +310,12 @@ fn rings(source: &SourceFile<'_>, rings: &raw::Rings) -> Result<Rings, Configura
     })
 }
 
-/// `beat` and `takeover`, or their defaults. While the successor publishes, no client waits for a takeover, so it can be patient enough for
-/// a busy host.
+/// Returns `beat` and `takeover`, with defaults applied. In echo mode the successor already publishes, so
+/// clients never wait for a takeover and the default timeout can be long enough to tolerate a busy host.
 fn engine_timing(timing: &raw::Timing, standby: Standby) -> (Nanos, Nanos) {
     let takeover = match standby {
         Standby::Muted => MUTED_TAKEOVER,
-        // The successor must act before the supervisors do.
+        // Stay below the failover timeout, so that the successor takes over before the supervisors intervene.
         Standby::Echo => Nanos(timing.failover.0.0 / 5 * 2).clamp(MUTED_TAKEOVER, ECHO_TAKEOVER),
     };
     let takeover = timing.takeover.map_or(takeover, |given| given.0);
@@ -486,7 +488,7 @@ pub(super) fn tls(source: &SourceFile<'_>, entry: &Spanned<raw::Tls>) -> Result<
 pub const COMP_ID_RULE: &str =
     "a CompID must have 1 to 32 printable ASCII characters and no blank, \"=\" or \"|\"";
 
-/// Whether a text can be a CompID.
+/// Whether `text` is a valid CompID.
 #[must_use]
 pub fn is_comp_id(text: &str) -> bool {
     (1..=32).contains(&text.len()) && text.bytes().all(|b| b.is_ascii_graphic() && b != b'=' && b != b'|')

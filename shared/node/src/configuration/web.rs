@@ -1,4 +1,4 @@
-//! The rules of web nodes: addresses, limits, origins and TLS.
+//! Validates the settings of web nodes: addresses, limits, origins and TLS.
 
 use super::raw;
 use super::source::SourceFile;
@@ -11,25 +11,25 @@ use std::path::PathBuf;
 /// The limits and the TLS settings of web nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Web {
-    /// Connections at the same time, at each of a node's two addresses.
+    /// The maximum number of concurrent connections on each of a node's `http` and `api` listeners.
     pub max_connections: usize,
-    /// Connections from one address, among these.
+    /// The maximum number of a listener's connections that may come from one address.
     pub max_per_address: usize,
-    /// Requests a second from one address. Those of one second may arrive at once.
+    /// The maximum requests per second from one address, with bursts of up to one second's worth.
     pub max_rate: u32,
-    /// Requests a second with one API key, in the same way.
+    /// The maximum requests per second for one API key, with bursts of up to one second's worth.
     pub max_key_rate: u32,
-    /// Addresses that are blocked.
+    /// The blocked IPv4 addresses.
     pub block: Vec<Ipv4Addr>,
-    /// The same, with those of IPv6.
+    /// All blocked addresses, both IPv4 and IPv6.
     pub blocked: Vec<IpAddr>,
     /// Origins whose pages may use the API (CORS).
     pub origins: Vec<String>,
-    /// If set, both addresses of a node accept TLS only.
+    /// If set, a web node's listeners accept only TLS.
     pub tls: Option<Tls>,
-    /// If set, a node logs on at the gateways over TLS.
+    /// If set, web nodes connect to the gateways over TLS.
     pub gateways: Option<GatewayTls>,
-    /// Whether the page may kill nodes.
+    /// Demo mode, which lets any visitor of the web page kill nodes.
     pub demo: bool,
 }
 
@@ -37,9 +37,9 @@ pub struct Web {
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PaymentService {
-    /// Its address, without a path.
+    /// The service's base URL, without a path.
     pub url: String,
-    /// The file with the token of one of its callers.
+    /// The file with the token that authenticates web nodes to the service.
     pub token: PathBuf,
 }
 
@@ -62,7 +62,8 @@ pub(super) fn payments(
 pub struct GatewayTls {
     /// The authorities that have signed the gateways' certificates, in PEM.
     pub authority: PathBuf,
-    /// The name in these certificates. Without it, each certificate names the address of its gateway.
+    /// The name expected in the gateways' certificates. If `None`, each certificate must name its gateway's
+    /// address.
     pub name: Option<String>,
 }
 
@@ -134,7 +135,7 @@ fn ipv4(address: &IpAddr) -> Option<Ipv4Addr> {
     }
 }
 
-/// The rule that the addresses of a node break, if there is one.
+/// Returns an error message if the node's `http`, `api` or `keys` settings are invalid.
 pub(super) fn address_error(node: &raw::Node, listeners: &Listeners, web: &raw::Web) -> Option<&'static str> {
     let addresses = [listeners.http, listeners.api];
     let mut configured = addresses.iter().flatten();
@@ -159,7 +160,7 @@ pub(super) fn address_error(node: &raw::Node, listeners: &Listeners, web: &raw::
     None
 }
 
-/// The rule that a node's address for operators breaks, if there is one.
+/// Returns an error message if the node's `admin` address is invalid.
 pub(super) fn admin_error(node: &NodeEntry, admin: SocketAddr, file: &raw::File) -> Option<&'static str> {
     let Listeners { http, api, metrics, .. } = node.listeners;
     if api.is_none() {

@@ -1,12 +1,12 @@
-//! What a node's files take on its disks, how fast they grow, and when a disk is full at that rate.
+//! Measures a node's disk usage and growth rate, and predicts when each disk will be full.
 //!
 //! ```text
 //!   usage   the result, and the time until a disk is full: numbers only
 //!   scan    reads sizes and times of the files
 //! ```
 //!
-//! The growth follows from the times of the files. So it is known right after a start, and for a directory that no process
-//! uses.
+//! Growth is derived from file timestamps. It is therefore available immediately after startup, and also for
+//! the directory of a node that is not running.
 
 mod scan;
 mod usage;
@@ -29,7 +29,8 @@ use wire::Nanos;
 
 /// The shortest time between two scans.
 const SCAN_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// A scan takes at most this part of a core.
+/// The pause after a scan is at least this multiple of the scan's CPU time, which caps scanning at 1/500 of a
+/// core.
 const SCAN_SHARE: u64 = 500;
 /// The `nice` value of the scanning thread.
 const NICE: i32 = 15;
@@ -60,20 +61,20 @@ impl NodeFiles {
         files
     }
 
-    /// The same files in another directory, such as a copy.
+    /// Points the scan at another directory with the same layout, such as a copy of the node's.
     #[must_use]
     pub fn at(self, directory: PathBuf) -> Self {
         Self { directory, ..self }
     }
 }
 
-/// Where the reports of a node are archived in this directory.
+/// The directory for a node's archived reports under the archive `root`.
 #[must_use]
 pub fn archived_reports(root: &Path, node: &NodeEntry) -> PathBuf {
     root.join(&node.name).join("reports")
 }
 
-/// How long files of this kind are kept, in words for the operator.
+/// Describes the retention policy for a kind of file, for display to operators.
 #[must_use]
 pub fn retention(configuration: &Configuration, kind: FileKind) -> String {
     let archive = &configuration.archive;
@@ -115,7 +116,7 @@ impl FileMetrics {
         for kind in FileKind::ALL {
             let files = || usage.files.iter().filter(|files| files.kind == kind);
             let label = [("files", kind.name())];
-            // A kind that is gone is shown as such.
+            // Also update a kind that no longer has files, so that its gauges drop to zero.
             if files().next().is_some() || self.bytes.get(&label).is_some() {
                 let (bytes, per_day) = files()
                     .fold((0, 0), |(bytes, per_day), files| (bytes + files.bytes, per_day + files.per_day));
@@ -126,8 +127,8 @@ impl FileMetrics {
     }
 }
 
-/// Scans the files of the node for which this thread works, in a thread of its own, until the shutdown. The status and the
-/// metrics of the node show the result.
+/// Starts a background thread that periodically scans the current node's files until shutdown. The results
+/// appear in the node's status and metrics.
 pub(crate) fn watch(
     configuration: &Configuration,
     node: &NodeEntry,
@@ -148,9 +149,10 @@ pub(crate) fn watch(
     std::thread::Builder::new().name("disk usage".to_owned()).spawn(work).map(drop)
 }
 
-/// Returns the pause until the next scan.
+/// Runs one scan and returns how long to pause before the next.
 fn scan_once(files: &NodeFiles, health: &Health, metrics: &FileMetrics, clock: Clock) -> Nanos {
-    // Not by the wall clock: on a busy host this thread waits long for a core, which must not stop the scans for minutes.
+    // Measure CPU time, not wall time. On a busy host this low-priority thread waits long for a core, and
+    // scaling that wait would suspend scans for minutes.
     let processor_time = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap_or_default();
     let began = processor_time();
     match files.measure(clock.now()) {

@@ -1,7 +1,8 @@
-//! Reads the sizes and times of a node's files. Nothing is locked or changed.
+//! Reads the sizes and timestamps of a node's files, without locking or modifying them.
 //!
-//! A file grows from its creation to its last change. The segments of a journal are allocated in full before they are written:
-//! each counts at the time of its last record, and the last one only with what it holds.
+//! An ordinary file is assumed to have grown linearly between its creation and its last modification. Journal
+//! segments are preallocated, so each is attributed in full to the time of its last record, and only the
+//! written part of the newest segment counts.
 
 use super::usage::{Disk, DiskUsage, FileKind, FileUsage};
 use std::collections::BTreeMap;
@@ -12,14 +13,15 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 use wire::Nanos;
 
-/// The growth is that of this time.
+/// The period over which the growth rate is averaged.
 const GROWTH_WINDOW: Nanos = Nanos(7 * DAY.0);
 pub(super) const DAY: Nanos = Nanos(86_400 * Nanos::SECOND.0);
-/// A growth is never computed over less time: the first files of a node are created at once.
+/// The minimum averaging period. A new node creates its first files all at once, which would inflate the rate
+/// over a shorter one.
 const SHORTEST_WINDOW: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// Directories below each other. A link to a directory above would lead further.
+/// The maximum directory depth to scan, which guards against symlink cycles.
 const MAX_DEPTH: usize = 8;
-/// Bytes of a block, in which the system counts what a file takes.
+/// The unit of `st_blocks`, in bytes.
 const BLOCK_LEN: u64 = 512;
 const PAGE_LEN: u64 = 4096;
 const SEGMENT_SUFFIX: &str = ".seg";
@@ -28,9 +30,10 @@ const SEGMENT_SUFFIX: &str = ".seg";
 #[derive(Clone, Debug)]
 pub struct NodeFiles {
     pub(super) directory: PathBuf,
-    /// Directories whose kind does not follow from their name, in the node's directory or elsewhere.
+    /// Directories with an explicit kind that cannot be inferred from their name. They may be outside the
+    /// node's directory.
     pub(super) placed: Vec<(PathBuf, FileKind)>,
-    /// How long files of these kinds stay here.
+    /// The local retention period of each kind that has one.
     pub(super) kept: Vec<(FileKind, Nanos)>,
 }
 
@@ -39,15 +42,15 @@ pub struct NodeFiles {
 struct Total {
     bytes: u64,
     growth: Written,
-    /// Whether some of them are in an archive, which keeps everything.
+    /// Whether some of the files are in an archive, to which no retention limit applies.
     has_archive: bool,
 }
 
-/// What was written within the window.
+/// The bytes written within the growth window.
 #[derive(Clone, Copy, Debug)]
 struct Written {
     bytes: f64,
-    /// The creation of the first file.
+    /// The creation time of the oldest file.
     since: Nanos,
 }
 
@@ -65,16 +68,17 @@ impl Written {
 
     fn per_day(self, now: Nanos) -> u64 {
         let window = now.since(self.since).clamp(SHORTEST_WINDOW, GROWTH_WINDOW);
-        // The fraction of a byte does not matter, and no disk has 2^63 bytes.
+        // The cast is harmless: fractions of a byte do not matter, and no disk holds 2^63 bytes.
         (self.bytes * DAY.0 as f64 / window.0 as f64) as u64
     }
 }
 
-/// The segments of a journal, wherever they are.
+/// Totals for all segments of a journal, whether live or archived.
 #[derive(Debug, Default)]
 struct Segments {
     growth: Written,
-    /// The oldest one and its place: what is added leads to as much there, since the others move there in the end.
+    /// The oldest segment's number, kind and disk. The journal's growth is attributed to that location,
+    /// because every segment eventually moves there.
     oldest: Option<(u64, (FileKind, u64))>,
     newest: Option<(u64, PathBuf, u64)>,
 }
@@ -83,9 +87,9 @@ struct Scan<'a> {
     files: &'a NodeFiles,
     now: Nanos,
     totals: BTreeMap<(FileKind, u64), Total>,
-    /// A path on each file system.
+    /// One path on each file system, by device id, to pass to `statvfs`.
     disks: BTreeMap<u64, PathBuf>,
-    /// By the kind of the journal.
+    /// The segments of the log and of the event journal.
     journals: BTreeMap<FileKind, Segments>,
 }
 
@@ -133,7 +137,8 @@ impl NodeFiles {
     }
 }
 
-/// The kind of a file by its name in the node's directory, or in a directory of this kind.
+/// Classifies a directory entry by name. `within` is the kind of its parent, or `None` at the top of the
+/// node's directory.
 fn kind_of(name: &str, within: Option<FileKind>) -> FileKind {
     match (within, name) {
         (None, "log") => FileKind::Log,
@@ -167,7 +172,7 @@ impl Scan<'_> {
             io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
         };
         let entries = match std::fs::read_dir(directory) {
-            // It was removed since it was listed.
+            // The directory was removed during the scan.
             Err(error) if depth > 0 && error.kind() == ErrorKind::NotFound => return Ok(()),
             entries => entries.map_err(|error| at(directory, &error))?,
         };
@@ -178,7 +183,7 @@ impl Scan<'_> {
             let name = entry.file_name();
             let kind = placed.unwrap_or_else(|| kind_of(&name.to_string_lossy(), within));
             let is_archive = is_archive || name == "archive";
-            // This follows links: a part of the files may lie on another disk.
+            // Follow symlinks, since some of the files may be on another disk.
             let metadata = match std::fs::metadata(&path) {
                 Err(error) if error.kind() == ErrorKind::NotFound => continue,
                 metadata => metadata.map_err(|error| at(&path, &error))?,
@@ -186,7 +191,8 @@ impl Scan<'_> {
             if !metadata.is_dir() {
                 self.file(path, kind, is_archive, &metadata);
             } else if depth < MAX_DEPTH {
-                // The archive in a node's directory has files of the same names.
+                // A top-level archive mirrors the layout of the node's directory, so classify its entries as
+                // top-level ones.
                 let within = if within.is_none() && is_archive { None } else { Some(kind) };
                 self.directory(&path, within, is_archive, depth + 1)?;
             }
@@ -198,10 +204,11 @@ impl Scan<'_> {
         let disk = metadata.dev();
         let bytes = metadata.blocks() * BLOCK_LEN;
         let changed = nanos(metadata.modified());
-        // The time of a copy's creation may be later than that of its last change.
+        // A copied file's creation time can be later than its modification time.
         let mut created = metadata.created().map_or(changed, |time| nanos(Ok(time)).min(changed));
         if let Some((_, kept)) = self.files.kept.iter().find(|(limited, _)| *limited == kind && !is_archive) {
-            // Its beginning may have been removed.
+            // Retention may have removed the start of the file, so its contents span at most the retention
+            // period.
             created = created.max(Nanos(changed.0.saturating_sub(kept.0)));
         }
         let from = Nanos(self.now.0.saturating_sub(GROWTH_WINDOW.0));
@@ -227,7 +234,7 @@ impl Scan<'_> {
                     segments.newest = Some((first, path.clone(), written));
                 }
             }
-            // A prepared segment, or a file that does not grow.
+            // A preallocated spare segment, or a file that does not grow.
             (Some(_), None) => {}
             (None, _) => {
                 let within = if created >= from || changed <= created {
@@ -244,7 +251,7 @@ impl Scan<'_> {
     fn finish(mut self) -> io::Result<DiskUsage> {
         for (_, Segments { mut growth, oldest, newest }) in std::mem::take(&mut self.journals) {
             if let Some((_, path, written)) = newest {
-                // The one that is written, of which the rest is empty.
+                // Subtract the unwritten, preallocated part of the active segment.
                 growth.bytes -= written.saturating_sub(filled_len(&path).unwrap_or(written)) as f64;
             }
             if let Some((_, place)) = oldest {
@@ -277,7 +284,8 @@ fn nanos(time: io::Result<SystemTime>) -> Nanos {
     Nanos(u64::try_from(since.as_nanos()).unwrap_or(u64::MAX))
 }
 
-/// The length of a segment up to the last page that holds anything. It is filled from the front.
+/// Finds the written length of a segment, rounded up to a page. Segments fill from the front, so this is a
+/// binary search for the first all-zero page.
 fn filled_len(path: &Path) -> io::Result<u64> {
     let file = File::open(path)?;
     let (mut filled, mut end) = (0, file.metadata()?.len() / PAGE_LEN);
@@ -299,7 +307,7 @@ mod tests {
     const MIB: u64 = 1 << 20;
     const NOW: Nanos = Nanos(2_000_000_000 * Nanos::SECOND.0);
 
-    /// Writes a file that was changed so many days before the present.
+    /// Writes a file whose modification time is `days` before `NOW`.
     fn write(path: &Path, bytes: u64, days: u64) {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, vec![7; usize::try_from(bytes).unwrap()]).unwrap();
@@ -363,7 +371,7 @@ mod tests {
         let expected = (MIB * 15 / 2) / 7;
         let usage = measure();
         assert_eq!(of(&usage, FileKind::Log).per_day, expected);
-        // Archived segments grow by what the log takes in.
+        // Once segments are archived, the log's growth is attributed to the archive.
         fs::create_dir(log.join("archive")).unwrap();
         for number in 2..=15 {
             fs::rename(log.join(segment(number)), log.join("archive").join(segment(number))).unwrap();

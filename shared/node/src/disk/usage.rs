@@ -3,19 +3,20 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// Files of a node with one purpose. The names are released.
+/// The category of a node's file. The serialized names are part of the released interface and must not
+/// change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FileKind {
     /// A logger's log.
     Log,
-    /// The archived part of it.
+    /// The archived part of a logger's log.
     LogArchive,
     /// A logger's journal of events.
     Events,
-    /// The archived part of it.
+    /// The archived part of a logger's event journal.
     EventsArchive,
-    /// Segments that were set aside.
+    /// Damaged segments that were set aside.
     Damaged,
     /// Snapshots of the exchange.
     Snapshots,
@@ -31,11 +32,11 @@ pub enum FileKind {
     History,
     /// A gateway's index of the ids that clients have used.
     Ids,
-    /// The saved state of a node that follows the events, and what loggers keep of these for new nodes.
+    /// Checkpoints of a follower's state, including the copies that loggers keep to bootstrap new followers.
     Checkpoints,
     /// The log lines of nodes that `lockstep up` has started.
     NodeLog,
-    /// Everything else, and what a later release reports.
+    /// Any other file, including kinds that only a newer release knows.
     #[serde(other)]
     Other,
 }
@@ -60,7 +61,7 @@ impl FileKind {
         Self::Other,
     ];
 
-    /// Its name for programs.
+    /// The machine-readable name, as used in JSON and metric labels.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -82,7 +83,8 @@ impl FileKind {
         }
     }
 
-    /// Whether files of this kind grow with the orders. The others are replaced, or grow with rare events only.
+    /// Whether files of this kind grow with order volume. The other kinds are replaced rather than appended
+    /// to, or grow only rarely.
     pub(super) const fn grows(self) -> bool {
         !matches!(self, Self::Damaged | Self::Snapshots | Self::Checkpoints | Self::Control | Self::Other)
     }
@@ -94,7 +96,7 @@ impl fmt::Display for FileKind {
     }
 }
 
-/// What the files of a node take.
+/// The disk space used by a node's files.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DiskUsage {
@@ -108,11 +110,11 @@ pub struct DiskUsage {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Disk {
-    /// Its number on its host.
+    /// The device id, which is unique only within the host.
     pub id: u64,
-    /// Its size in bytes.
+    /// The total size, in bytes.
     pub size: u64,
-    /// What the node may still use of it, in bytes.
+    /// The space available to the node, in bytes.
     pub free: u64,
 }
 
@@ -123,12 +125,13 @@ pub struct FileUsage {
     pub kind: FileKind,
     /// The file system.
     pub disk: u64,
-    /// What they take, in bytes.
+    /// The space used, in bytes.
     pub bytes: u64,
-    /// How many bytes are added a day, by the last week or since the first file.
+    /// The growth in bytes per day, averaged over the last week or, if that is shorter, since the first file
+    /// was created.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub per_day: u64,
-    /// The size at which as much is removed as added, if there is such a limit.
+    /// The steady-state size under the retention policy, or `None` if the files grow without bound.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub most: Option<u64>,
 }
@@ -143,7 +146,8 @@ fn is_zero(number: &u64) -> bool {
 pub struct Growth {
     /// Bytes a day.
     pub per_day: u64,
-    /// The bytes after which they grow no more; `None`: there is no limit.
+    /// How many more bytes the files will grow before they reach their steady-state size. `None` means
+    /// unbounded.
     pub room: Option<u64>,
 }
 
@@ -197,7 +201,7 @@ mod tests {
     }
 
     proptest! {
-        /// The naive model lets every file grow day by day.
+        /// Compares with a naive model that computes the total growth after a whole number of days.
         #[test]
         fn a_disk_is_full_on_the_day_on_which_growing_files_have_filled_it(
             free in 0_u64..2_000,

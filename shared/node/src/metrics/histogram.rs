@@ -14,7 +14,7 @@ const BUCKETS_US: [u64; 37] = [
     1_500_000, 2_000_000, 3_000_000, 5_000_000, 7_000_000, 10_000_000,
 ];
 
-/// The bucket of each power of two microseconds.
+/// Entry `n` is the bucket that contains 2^n microseconds, which is where the bucket search starts.
 const FIRST_BUCKETS: [u8; 64] = {
     let (mut buckets, mut power, mut bucket) = ([0; 64], 0, 0);
     while power < 64 {
@@ -27,7 +27,7 @@ const FIRST_BUCKETS: [u8; 64] = {
     buckets
 };
 
-/// Durations, counted in buckets. Clones share them.
+/// A histogram of durations. Clones share the same counters.
 #[derive(Clone, Default)]
 pub struct Histogram(Arc<Counts>);
 
@@ -51,7 +51,8 @@ impl Histogram {
         self.0.sum_ns.fetch_add(took.0, Ordering::Relaxed);
     }
 
-    /// The same if only one thread records, which then does not wait for its earlier writes to memory.
+    /// Like `record`, but only for histograms with a single writer. It avoids atomic read-modify-write
+    /// instructions, which would wait for the thread's earlier stores to complete.
     #[inline]
     pub fn record_alone(&self, took: Nanos) {
         for (count, more) in [(self.bucket(took), 1), (&self.0.sum_ns, took.0)] {
@@ -62,7 +63,8 @@ impl Histogram {
     #[inline]
     fn bucket(&self, took: Nanos) -> &AtomicU64 {
         let micros = took.0.div_ceil(1_000);
-        // A binary search would wait for each comparison before the next.
+        // Jump to a nearby bucket and scan from there. In a binary search, each comparison would have to wait
+        // for the previous one.
         let mut bucket = usize::from(FIRST_BUCKETS[micros.checked_ilog2().unwrap_or(0) as usize]);
         while BUCKETS_US.get(bucket).is_some_and(|bound_us| *bound_us < micros) {
             bucket += 1;
@@ -92,7 +94,8 @@ impl EncodeMetric for Histogram {
         let bounds = BUCKETS_US.iter().map(|micros| *micros as f64 / 1e6).chain([f64::INFINITY]);
         let counts = self.0.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed));
         let buckets: Vec<(f64, u64)> = bounds.zip(counts).collect();
-        // The total is the sum of the counts just read, so that it never contradicts them.
+        // Derive the total from the bucket counts just read, so that it is consistent with them despite
+        // concurrent writers.
         let count = buckets.iter().map(|(_, count)| count).sum();
         let sum = self.0.sum_ns.load(Ordering::Relaxed) as f64 / 1e9;
         encoder.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)

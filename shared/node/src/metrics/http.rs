@@ -1,4 +1,5 @@
-//! The HTTP server of the metrics, in a thread of its own. It answers one request on each connection.
+//! The HTTP server for metrics and health checks. It runs on its own thread and serves one request per
+//! connection.
 
 use super::{Metrics, ProcessProbe};
 use crate::listener::listen;
@@ -16,25 +17,25 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Connections that are served at the same time. A further one takes the place of the oldest, so that clients which send or read
-/// nothing cannot keep out a health check.
+/// The maximum number of concurrent connections. A new connection evicts the oldest, so that idle or stalled
+/// clients cannot lock out a health check.
 pub(super) const MAX_CONNECTIONS: usize = 32;
-/// A connection on which a request is not sent and answered within this time is closed.
+/// A connection is closed if its request and response have not completed within this time.
 const CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pause after a connection could not be accepted, as when the process has too many files open.
+/// The pause after `accept` fails, for example because the process has run out of file descriptors.
 const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 const PLAIN_TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
 const PROMETHEUS_TEXT: HeaderValue = HeaderValue::from_static(prometheus_text::CONTENT_TYPE);
 
-/// What a server answers for.
+/// Whether the server reports on a single node or on a whole process.
 #[derive(Debug)]
 pub(super) enum Subject {
     Node(Metrics),
     Process(ProcessProbe),
 }
 
-/// The thread that answers.
+/// A handle to the running server thread.
 #[derive(Debug)]
 pub(super) struct Server {
     pub(super) address: SocketAddr,
@@ -66,10 +67,10 @@ impl Server {
         Ok(Self { address, stop, thread })
     }
 
-    /// Ends the thread and its connections, and frees the address.
+    /// Stops the thread, closes its connections and releases the port.
     pub(super) fn stop(self) {
         self.stop.notify_one();
-        // A panic has freed the address too.
+        // Ignore a panic in the thread, since the port is released either way.
         let _ = self.thread.join();
     }
 }
@@ -99,10 +100,11 @@ async fn accept_connections(listener: tokio::net::TcpListener, subject: Arc<Subj
                 .timer(TokioTimer::new())
                 .keep_alive(false)
                 .serve_connection(TokioIo::new(stream), service);
-            // A client that sends no valid request, disconnects or does not read gets no other response.
+            // Ignore errors and timeouts. There is nothing more to send to a client that sent an invalid
+            // request, disconnected or stopped reading.
             let _ = tokio::time::timeout(CONNECTION_TIMEOUT, connection).await;
         }));
-        // A request that is there already is answered before later connections can displace it.
+        // Yield, so that a request that has already arrived is served before newer connections can evict it.
         tokio::task::yield_now().await;
     }
 }

@@ -32,10 +32,10 @@ use prometheus_client::registry::{Metric, Registry};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Metrics of one name that differ in one label.
+/// A metric family with a single label.
 pub type ByLabel<M> = Family<[(&'static str, &'static str); 1], M>;
 
-/// All metrics of a process. Clones share them.
+/// A node's metrics registry. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Metrics {
     registry: Arc<Mutex<Registry>>,
@@ -69,13 +69,14 @@ impl Metrics {
         Self { registry: Arc::new(Mutex::new(registry)), probe, server: Arc::default() }
     }
 
-    /// Adds a metric of one role, before its work begins. Give a counter's name without `_total` and the help
-    /// text without a full stop: both are added.
+    /// Registers a role-specific metric. Call this before the node starts working. Omit `_total` from a
+    /// counter's name and the full stop from the help text, since both are appended.
     pub fn add(&self, name: &str, help: &str, metric: impl Metric) {
         self.registry.lock().unwrap_or_else(PoisonError::into_inner).register(name, help, metric);
     }
 
-    /// Adds a gauge that is computed at each scrape, and left out while it has no value. Its help text ends with a full stop.
+    /// Registers a gauge that is computed at each scrape and omitted while `value` returns `None`. Unlike
+    /// with `add`, the help text must include its full stop.
     pub fn add_computed(
         &self,
         name: &'static str,
@@ -98,11 +99,11 @@ impl Metrics {
         text
     }
 
-    /// Serves them at this address, in a thread of its own, until the process ends or [`Metrics::stop_serving`] is called.
-    /// Returns the address: the kernel chooses the port if it was 0.
+    /// Serves the metrics on a background thread until the process exits or [`Metrics::stop_serving`] is
+    /// called. Returns the bound address, whose port the kernel chooses if 0 was given.
     ///
     /// # Errors
-    /// The address cannot be bound, or no thread can be started.
+    /// The address cannot be bound, or the thread cannot be started.
     pub fn serve(&self, address: impl Into<SocketAddr>) -> std::io::Result<SocketAddr> {
         let server = http::Server::start(address.into(), http::Subject::Node(self.clone()))?;
         let address = server.address;
@@ -110,7 +111,7 @@ impl Metrics {
         Ok(address)
     }
 
-    /// Frees the address, so that the node can be started again in this process.
+    /// Stops the server and releases its port, so that the node can be restarted within this process.
     pub fn stop_serving(&self) {
         let server = self.server.lock().unwrap_or_else(PoisonError::into_inner).take();
         server.into_iter().for_each(http::Server::stop);

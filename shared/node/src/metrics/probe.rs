@@ -1,4 +1,4 @@
-//! What `/healthz` and `/readyz` answer: whether this process works, and whether its node can do its work.
+//! The liveness (`/healthz`) and readiness (`/readyz`) checks of a single node.
 
 use crate::Clock;
 use crate::health::{Health, SlowestThread};
@@ -6,10 +6,10 @@ use cluster::Status;
 use std::sync::{Mutex, PoisonError};
 use wire::Nanos;
 
-/// A thread hangs if its last duty cycle began longer ago than this.
+/// A thread is considered hung if it has not started a duty cycle for this long.
 const HANG_TIMEOUT: Nanos = Nanos::SECOND;
 
-/// A node is cut off if no message of another one has arrived for this long.
+/// A node is considered isolated if it has received nothing from other nodes for this long.
 const ISOLATION_TIMEOUT: Nanos = Nanos(3 * Nanos::SECOND.0);
 
 /// Reads the health of a process without ever making its duty cycles wait.
@@ -17,7 +17,7 @@ const ISOLATION_TIMEOUT: Nanos = Nanos(3 * Nanos::SECOND.0);
 pub(super) struct Probe {
     pub(super) health: &'static Health,
     clock: Clock,
-    /// The last status that was taken.
+    /// A cache of the last status, since reading a status from `Health` consumes it.
     last_status: Mutex<Option<Status>>,
 }
 
@@ -39,9 +39,9 @@ impl Probe {
         self.health.slowest_thread(self.clock.now())
     }
 
-    /// Whether the process works, or why it counts as hanging or cut off.
+    /// The liveness check. It fails, with the reason, if a thread hangs or the node is isolated.
     ///
-    /// A process that is starting is healthy. It may have a long log to check, and a restart would not help.
+    /// A starting process counts as live: it may have a long log to verify, and a restart would not help.
     pub(super) fn liveness(&self) -> Result<&'static str, String> {
         if let Some(interface) = bus::interfaces::missing_addresses().first() {
             return Err(format!(
@@ -58,7 +58,7 @@ impl Probe {
         }
     }
 
-    /// Whether messages of other nodes arrive.
+    /// Checks that messages from other nodes are arriving.
     fn connectivity(&self) -> Result<&'static str, String> {
         match self.health.isolated_for(self.clock.now()) {
             Some(isolated) if isolated >= ISOLATION_TIMEOUT => Err(format!(

@@ -1,4 +1,5 @@
-//! `/healthz` and `/readyz` for all nodes of a process, at one address: a container has one probe of each kind.
+//! Serves a combined `/healthz` and `/readyz` for all nodes of a process, because a container has only one
+//! liveness and one readiness probe.
 
 use super::http::{Server, Subject};
 use super::probe::Probe;
@@ -8,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The role of each node by its name, and its probe once it is being opened.
+/// Maps each node's name to its role and its probe, which is `None` until the node begins to start.
 type Probes = BTreeMap<String, (Role, Option<Arc<Probe>>)>;
 
 /// The health of a process. Clones share it.
@@ -16,21 +17,21 @@ type Probes = BTreeMap<String, (Role, Option<Arc<Probe>>)>;
 pub struct ProcessProbe(Arc<Mutex<Probes>>);
 
 impl ProcessProbe {
-    /// The health of a process with these nodes, which are starting.
+    /// Creates the probe for a process with these nodes, all of which initially count as starting.
     pub fn new<'a>(nodes: impl IntoIterator<Item = &'a NodeEntry>) -> Self {
         let probes = nodes.into_iter().map(|node| (node.name.clone(), (node.role, None)));
         Self(Arc::new(Mutex::new(probes.collect())))
     }
 
-    /// Answers at this address until the process ends.
+    /// Serves the health checks at `address` until the process exits.
     ///
     /// # Errors
-    /// The address cannot be bound, or no thread can be started.
+    /// The address cannot be bound, or the thread cannot be started.
     pub fn serve(&self, address: SocketAddr) -> std::io::Result<()> {
         Server::start(address, Subject::Process(self.clone())).map(drop)
     }
 
-    /// Asks this run of a node from now on.
+    /// Monitors a newly started node, replacing the probe of its previous run.
     pub fn watch(&self, started: &Started) {
         let probe = Some(Arc::clone(&started.metrics.probe));
         self.probes().insert(started.node.name.clone(), (started.node.role, probe));
@@ -56,10 +57,12 @@ impl ProcessProbe {
         }
     }
 
-    /// Whether clients should be sent here, with a line for each node that cannot do its work.
+    /// Whether clients should be routed to this process. The message has a line for each node that is not
+    /// ready.
     ///
-    /// Where gateways or web nodes run, these decide: they serve clients through the other hosts, whatever the nodes beside them do. The
-    /// other nodes of the core must only have caught up once, so that a rollout does not take the next host before that.
+    /// If the process hosts gateways or web nodes, their readiness decides, since they can serve clients
+    /// through other hosts whatever the state of the local nodes. The other core nodes only need to have
+    /// caught up once, so that a rolling upgrade does not move on to the next host too early.
     pub(super) fn readiness(&self) -> Result<String, String> {
         let probes = self.probes();
         let serves_clients = |role: Role| matches!(role, Role::Gateway | Role::Web);

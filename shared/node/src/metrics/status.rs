@@ -19,7 +19,7 @@ pub(super) struct StatusCollector {
     pub(super) limits: Option<EngineLimits>,
 }
 
-/// The most that an engine can hold.
+/// An engine's configured capacities.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EngineLimits {
     pub(super) client_order_ids: u32,
@@ -40,7 +40,7 @@ impl MetricEncoder<'_> {
         metric.encode(self.0.encode_descriptor(name, help, None, metric.metric_type())?)
     }
 
-    /// A gauge for each limit, by its name.
+    /// Encodes a gauge family with one value per limit, labelled with the limit's name.
     fn limits<'a>(
         &mut self,
         name: &str,
@@ -131,7 +131,7 @@ impl StatusCollector {
         Ok(())
     }
 
-    /// What an engine has used of its limits, and the limits.
+    /// Encodes an engine's limits and their utilization.
     fn engine_limits(&self, metrics: &mut MetricEncoder<'_>, configured: &EngineLimits) -> fmt::Result {
         let limits = self.probe.health.limits();
         let value_of = |name: &str, configured: u32| {

@@ -1,5 +1,4 @@
-//! Metrics that the kernel knows: processor time, memory and files of this process, and the space on its
-//! disk.
+//! Metrics read from the kernel: this process's CPU time, memory and open files, and disk space.
 
 use crate::process::raise_file_limit;
 use prometheus_client::collector::Collector;
@@ -21,8 +20,8 @@ pub(super) struct ProcessCollector {
 /// Processor time of all threads.
 fn cpu_seconds() -> Option<f64> {
     let stat = std::fs::read_to_string("/proc/self/stat").ok()?;
-    // The second field is the name in brackets, which may hold spaces and brackets. The field after it is
-    // the third.
+    // Field 2 is the command name in parentheses, and may itself contain spaces and parentheses. So split at
+    // the last `)`, after which field 3 begins.
     let (_, behind) = stat.rsplit_once(')')?;
     let mut fields = behind.split_whitespace().skip(11);
     let (user, system): (u64, u64) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
@@ -36,11 +35,11 @@ fn resident_bytes() -> Option<u64> {
 }
 
 fn open_files() -> Option<u64> {
-    // One of them is the listing itself.
+    // Exclude the descriptor that is used to list the directory.
     Some((std::fs::read_dir("/proc/self/fd").ok()?.count() as u64).saturating_sub(1))
 }
 
-/// A gauge whose value is read from outside at each scrape.
+/// A gauge whose value is computed by a callback at each scrape.
 pub(super) struct ComputedGauge {
     pub(super) name: &'static str,
     pub(super) help: &'static str,
@@ -120,16 +119,16 @@ impl Collector for ProcessCollector {
     }
 }
 
-/// The space on the file system of this directory, read at each scrape. Without the directory there are no
-/// metrics.
+/// Reports the size and free space of a directory's file system at each scrape. Reports nothing if the
+/// directory does not exist.
 #[derive(Debug)]
 pub(super) struct DiskCollector(pub(super) PathBuf);
 
-/// In bytes.
+/// A file system's size and free space, in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct DiskSpace {
     size: u64,
-    /// What this process may use: some free blocks are reserved for root.
+    /// The space available to this process, excluding blocks reserved for root.
     free: u64,
 }
 

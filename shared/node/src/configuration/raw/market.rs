@@ -14,8 +14,8 @@ pub(crate) struct Currency {
     pub(crate) id: u16,
     /// Up to 8 characters, as in `"USD"`.
     pub(crate) code: String,
-    /// 0 to 18: at least `price_decimals` plus `quantity_decimals` of its instruments, and at most 12 more. The largest amount is 2^100
-    /// units.
+    /// 0 to 18: at least `price_decimals` plus `quantity_decimals` of its instruments, and at most 12 more.
+    /// The largest amount is 2^100 units.
     pub(crate) decimals: u8,
 }
 
@@ -30,7 +30,8 @@ pub(crate) struct Participant {
     /// By default true. With false it can log on, and trades once an operator has verified it.
     #[serde(default = "yes")]
     pub(crate) verified: bool,
-    /// For orders that name none: `allow` (default), `cancel-newest`, `cancel-oldest`, `cancel-both` or `decrement`.
+    /// For orders that name none: `allow` (default), `cancel-newest`, `cancel-oldest`, `cancel-both` or
+    /// `decrement`.
     #[serde(default)]
     pub(crate) self_trade: SelfTrade,
 }
@@ -52,8 +53,9 @@ pub(crate) struct Account {
     /// See `[[account.limits]]`.
     #[serde(default)]
     pub(crate) limits: Vec<Spanned<Limits>>,
-    /// As in `[{ symbol = "AMZN", may = "trade" }, { may = "close-only" }]`. `may` is `trade` (default), `close-only` or `nothing`. An
-    /// entry without a symbol applies to all other instruments.
+    /// As in `[{ symbol = "AMZN", may = "trade" }, { may = "close-only"
+    /// }]`. `may` is `trade` (default), `close-only` or `nothing`. An entry without a symbol applies to all
+    /// other instruments.
     #[serde(default)]
     pub(crate) permissions: Vec<Spanned<Permitted>>,
 }
@@ -83,7 +85,8 @@ pub(crate) struct ShareDeposit {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
-    /// Without it, the entry applies to all instruments without one of their own, with quantities in each one's smallest unit.
+    /// Without it, the entry applies to all instruments without one of their own, with quantities in each
+    /// one's smallest unit.
     pub(crate) symbol: Option<String>,
     /// Of `order_value`, in an entry without a symbol.
     pub(crate) currency: Option<String>,
@@ -121,17 +124,17 @@ pub(crate) struct Session {
     pub(crate) hard_rate: Option<u32>,
     /// In place of `fix.max_in_flight`.
     pub(crate) max_in_flight: Option<u32>,
-    /// Unless the Logon says otherwise, its orders are cancelled when it is `"disconnected"`, `"logged-out"`, `"gone"` (either) or
-    /// `"never"` (default).
+    /// Unless the Logon says otherwise, its orders are cancelled when it is `"disconnected"`, `"logged-out"`,
+    /// `"gone"` (either) or `"never"` (default).
     #[serde(default)]
     pub(crate) cancel_when: CancelWhen,
     /// The time that it has to come back before that: at most 60s.
     pub(crate) cancel_after: Option<Duration>,
-    /// Makes it a drop copy session, as in `{ participants = [1], accounts = [1], sessions = ["CLIENT1"] }`. Each source can have 16
-    /// readers.
+    /// Makes it a drop copy session, as in `{ participants = [1], accounts = [1], sessions = ["CLIENT1"] }`.
+    /// Each source can have 16 readers.
     pub(crate) drop_copy: Option<DropCopy>,
-    /// When sequence numbers restart at 1: `"never"` (default), `"daily"`, `"weekly"` or `"logon"`. See [Session
-    /// days](../../guides/trading-day.md#session-days).
+    /// When sequence numbers restart at 1: `"never"` (default), `"daily"`, `"weekly"` or `"logon"`. See
+    /// [Session days](../../guides/trading-day.md#session-days).
     pub(crate) reset: Option<Reset>,
     /// The client can log on from this time on, as in `"08:00"`.
     pub(crate) start: Option<TimeOfDay>,
@@ -169,7 +172,8 @@ pub(crate) struct Schedule<'a> {
     pub(crate) end_day: Option<Day>,
 }
 
-/// Serde's `flatten` would do this, but it turns off the check for unknown keys.
+/// Generates `schedule()`, which gathers a table's schedule keys. Serde's `flatten` would be simpler, but it
+/// disables the check for unknown keys.
 macro_rules! has_schedule {
     ($($type:ident),*) => {
         $(impl $type {
@@ -206,8 +210,8 @@ pub(crate) struct Calendar {
     /// Dates without trading.
     #[serde(default)]
     pub(crate) holidays: Vec<CalendarDate>,
-    /// As in `[{ date = "2026-12-24", close = "13:00" }]`, with any of the times above. The closing auction and the end of the day move
-    /// with the close.
+    /// As in `[{ date = "2026-12-24", close = "13:00" }]`, with any of the times above. The closing auction
+    /// and the end of the day move with the close.
     #[serde(default)]
     pub(crate) half_days: Vec<Spanned<HalfDay>>,
 }
@@ -261,7 +265,8 @@ from_text! {
     CalendarDate(Date) = ::calendar::parse_date;
 }
 
-/// A quantity, as a number or a text. Its decimals are those of an instrument.
+/// A quantity written as a TOML number or string. It stays unparsed until the instrument's decimals are
+/// known.
 #[derive(Clone, Debug)]
 pub(crate) struct Quantity(pub(crate) String);
 
@@ -270,7 +275,8 @@ impl<'de> Deserialize<'de> for Quantity {
         match toml::Value::deserialize(from)? {
             toml::Value::String(text) => Ok(Self(text)),
             toml::Value::Integer(number) => Ok(Self(number.to_string())),
-            // The shortest text of a float has the digits of the file.
+            // A float prints in its shortest round-trip form, which reproduces the digits written in the
+            // file.
             toml::Value::Float(number) => Ok(Self(number.to_string())),
             other => {
                 let kind = other.type_str();
@@ -344,8 +350,8 @@ pub(crate) struct Instrument {
     /// Its share, in percent.
     #[serde(default)]
     pub(crate) lead_share: u8,
-    /// `closed`, `pre-open`, `opening-auction`, `continuous`, `closing-auction` or `halted`. By default the calendar's present phase, or
-    /// `continuous`.
+    /// `closed`, `pre-open`, `opening-auction`, `continuous`, `closing-auction` or `halted`. By default the
+    /// calendar's present phase, or `continuous`.
     pub(crate) phase: Option<Phase>,
     /// Marks it as a test symbol in the security list. It trades like any other.
     #[serde(default)]

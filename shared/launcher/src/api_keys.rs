@@ -1,4 +1,5 @@
-//! The web nodes' files of API keys, as far as the programs that start and drive a cluster need them. The web node validates them.
+//! Minimal reading and writing of web nodes' API key files, for tools that start and drive a cluster.
+//! Validation is left to the web node.
 
 use node::NodeEntry;
 use std::collections::BTreeMap;
@@ -7,7 +8,7 @@ use std::path::Path;
 /// An API key.
 #[derive(Clone, serde::Deserialize)]
 pub struct ApiKey {
-    /// The FIX session that the web node logs on for it.
+    /// The CompID of the session that the web node logs on with for this key.
     pub comp_id: String,
     /// The bearer token.
     pub token: String,
@@ -18,7 +19,7 @@ pub struct ApiKey {
 struct Entry {
     #[serde(flatten)]
     key: ApiKey,
-    /// It is the node's own session, and no key of a client.
+    /// Whether this entry is the web node's own session rather than a client's key.
     #[serde(default)]
     trusted: bool,
 }
@@ -29,7 +30,8 @@ fn entries(node: &NodeEntry) -> BTreeMap<String, Entry> {
 }
 
 impl ApiKey {
-    /// Writes a file with this key, and with the node's own session if it has one. Only its owner can read it.
+    /// Writes an owner-only key file that contains this key and, if `own` is given, the web node's own
+    /// session.
     pub fn write(&self, name: &str, own: Option<&Self>, path: &Path) -> anyhow::Result<()> {
         let entry = |name, key: &Self| {
             format!("[{name}]\ncomp_id = \"{}\"\ntoken = \"{}\"\n", key.comp_id, key.token)
@@ -41,7 +43,8 @@ impl ApiKey {
         })
     }
 
-    /// The keys of a node by name. None if it has no file, or if this user on this host cannot read it.
+    /// A web node's client keys, by name. Empty if the node has no key file or the file cannot be read from
+    /// here.
     #[must_use]
     pub fn of_node(node: &NodeEntry) -> BTreeMap<String, Self> {
         entries(node)
@@ -51,7 +54,8 @@ impl ApiKey {
             .collect()
     }
 
-    /// The session with which a node acts for the API keys of the log, and its token.
+    /// The web node's own trusted session and token, which it uses on behalf of the API keys that are defined
+    /// in the log.
     #[must_use]
     pub fn own_of_node(node: &NodeEntry) -> Option<Self> {
         entries(node).into_values().find(|entry| entry.trusted).map(|entry| entry.key)

@@ -14,8 +14,8 @@
 //! | [`metrics`] | reads what the nodes measure |
 //! | [`stdout()`] | standard output that another program may stop reading |
 //!
-//! Processes end with the thread that started them, so that none outlives a launcher that crashes. A [`LocalCluster`] must be started by a thread
-//! that lives as long as the cluster should.
+//! Processes end with the thread that started them, so that none outlives a launcher that crashes. A
+//! [`LocalCluster`] must be started by a thread that lives as long as the cluster should.
 
 #![forbid(unsafe_code)]
 

@@ -15,41 +15,45 @@ use std::time::Duration;
 use watch::board::{Settling, StatusBoard};
 use wire::{Nanos, NodeId};
 
-/// The cluster must be ready within this time after the last progress of any node.
+/// Startup fails if the cluster is not ready and no node has made progress for this long.
 const START_TIMEOUT: Nanos = Nanos(20 * Nanos::SECOND.0);
-/// A node that has sent no status yet makes progress if it uses so much processor time: it reads its log, or allocates memory.
+/// Before a node's first status, using this much CPU time counts as progress: the node is reading its log or
+/// allocating memory.
 const PROGRESS_MS: u64 = 100;
-/// Gateways open once an engine has executed the log. The engine makes progress with so many frames: more than the sequencer stamps by
-/// itself before the start counts as failed.
+/// Executing this many frames counts as progress for an engine, whose replay the gateways are waiting for.
+/// The number exceeds what an idle sequencer appends by itself within the start timeout.
 const PROGRESS_FRAMES: u64 = 128;
 /// A node that does not stop within this time after SIGTERM is killed.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// The same for a process with several nodes, which ends them one role after the other.
+/// How long a multi-node process may take to stop after SIGTERM. It needs longer than one node, because it
+/// stops one role at a time.
 const PROCESS_STOP_TIMEOUT: Nanos = Nanos(20 * Nanos::SECOND.0);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Gateways are stopped first, so that clients are logged out. Supervisors are stopped before the sequencer, so that they appoint no other
-/// one, and loggers last, so that they keep everything that was sequenced.
+/// The order in which roles are stopped. Gateways go first among the core roles, so that clients are logged
+/// out. Supervisors stop before the sequencer, so that they do not start a failover. Loggers stop last, so
+/// that they store everything that was sequenced.
 pub(crate) const STOP_ORDER: [&str; 9] =
     ["web", "publisher", "reporter", "relay", "gateway", "supervisor", "sequencer", "engine", "logger"];
 
-/// A node that has ended by itself.
+/// A node that exited without being stopped or killed by the launcher.
 #[derive(Clone, Debug)]
 pub struct EndedNode {
     /// The node.
     pub node: NodeEntry,
     /// Its exit status.
     pub status: ExitStatus,
-    /// The same in words, with the last lines of its log.
+    /// A description of the exit, with the last lines of the log.
     pub words: String,
-    /// The `[[process]]` that has ended with all its nodes. The words are about that.
+    /// The name of the `[[process]]`, if the whole process exited. `words` then describes the process instead
+    /// of the node.
     pub process: Option<String>,
 }
 
-/// A running cluster. Its processes are killed when this is dropped.
+/// A running cluster. Its processes are killed on drop.
 ///
-/// Nodes without a `[[process]]` run in processes of their own. Where the directory holds the binaries of the roles, they run these, else
-/// `lockstep node`, as shared processes always do.
+/// A node that is not part of a `[[process]]` runs in its own process, using its role's binary if the
+/// directory has those, and `lockstep node` otherwise. Shared processes always run `lockstep node`.
 pub struct LocalCluster {
     configuration: Configuration,
     binaries: PathBuf,
@@ -60,21 +64,23 @@ pub struct LocalCluster {
     running: Vec<RunningProcess>,
     /// Killed processes whose ports and locks the kernel may not have freed yet.
     killed: Vec<RunningProcess>,
-    /// Names of the nodes that may end by themselves.
+    /// The names of the nodes whose exit is not treated as an error.
     may_end: BTreeSet<String>,
-    /// Second processes of nodes that run already.
+    /// Extra processes that were deliberately started for nodes that are already running.
     duplicates: Vec<NodeProcess>,
-    /// How far the nodes that are not ready have come, by process and node: see [`LocalCluster::has_progressed`].
+    /// The last progress reading of each awaited node, keyed by PID and node id. See
+    /// [`LocalCluster::has_progressed`].
     progress: BTreeMap<(i32, NodeId), u64>,
 }
 
 impl LocalCluster {
-    /// Starts every node of a configuration, with the binaries of a directory.
+    /// Starts every configured node, using the programs in the directory `binaries`.
     pub fn start(configuration: Configuration, binaries: &Path) -> anyhow::Result<Self> {
         Self::start_with(configuration, binaries, |_| Vec::new())
     }
 
-    /// Starts every node with the binaries of another release, if one is given. Nodes that are started later run `binaries`.
+    /// Starts every node with the binaries in `first`, which may be from another release. Later starts use
+    /// `binaries`, which is also the default for `first`.
     pub fn start_from(
         configuration: Configuration,
         binaries: &Path,
@@ -87,7 +93,7 @@ impl LocalCluster {
         Ok(cluster)
     }
 
-    /// Starts every node of a configuration, with additional environment variables for some, by their names.
+    /// Starts every configured node. `environment` maps a node's name to its extra environment variables.
     pub fn start_with(
         configuration: Configuration,
         binaries: &Path,
@@ -121,15 +127,16 @@ impl LocalCluster {
         })
     }
 
-    /// Starts a node. Nothing happens if it runs, as it does when another node of its process was started after the process had ended.
+    /// Starts a node unless it is already running. It may be, because starting one node of an exited shared
+    /// process starts them all.
     pub fn start_node(&mut self, node: &NodeEntry) -> anyhow::Result<()> {
         self.start_node_from(node, None)
     }
 
-    /// Starts a node that does not run, with the binaries of another directory if one is given.
+    /// Starts a node unless it is already running, optionally with binaries from another directory.
     ///
     /// # Errors
-    /// It cannot be started. Other binaries need a process that does not run.
+    /// The node cannot be started, or `binaries` is given while its shared process is still running.
     pub fn start_node_from(&mut self, node: &NodeEntry, binaries: Option<&Path>) -> anyhow::Result<()> {
         self.may_end.remove(&node.name);
         if self.is_running(&node.name) {
@@ -145,7 +152,7 @@ impl LocalCluster {
             );
             return process.start_node(node);
         }
-        // Waits for the end of the former process.
+        // Dropping the killed predecessor waits for it to exit and release its ports and locks.
         self.killed.retain(|killed| killed.name != name);
         let binaries = binaries.unwrap_or(&self.binaries);
         let (config, log) = (&self.configuration.path, log_of_process(&self.configuration, &name));
@@ -188,14 +195,15 @@ impl LocalCluster {
         NodeProcess::start(binary, config, &node.name, log, environment)
     }
 
-    /// Runs a command of the operators' console with the cluster's configuration, and returns its output.
+    /// Runs an operator console command against this cluster and returns its output.
     ///
     /// # Errors
-    /// It fails: with its output.
+    /// The command fails. The error includes its output.
     pub fn console(&self, command: &[&str]) -> anyhow::Result<String> {
         let output = Command::new(program_in(&self.binaries))
             .args(command)
-            // A command waits for the supervisors' disks, which stall for seconds on a busy machine.
+            // Use a long timeout: commands wait for the supervisors' disks, which can stall for seconds on a
+            // busy machine.
             .env("LOCKSTEP_PATIENCE", "120")
             .arg("--config")
             .arg(&self.configuration.path)
@@ -208,7 +216,7 @@ impl LocalCluster {
         Ok(stdout)
     }
 
-    /// A node may end by itself until it is started again.
+    /// Stops treating an exit of this node as an error, until the node is next started.
     pub fn allow_end(&mut self, name: &str) {
         self.may_end.insert(name.to_owned());
     }
@@ -225,7 +233,7 @@ impl LocalCluster {
         self.running.iter().all(|process| process.nodes().is_empty())
     }
 
-    /// Starts a second process of a node, with another configuration, whose data lies elsewhere.
+    /// Starts a duplicate process for a node. `config` must give it a separate data directory.
     pub fn start_duplicate(&mut self, name: &str, config: &Path) -> anyhow::Result<()> {
         let configuration = Configuration::load_for(self.configuration.schema(), config)?;
         let node = configuration.node(name)?.clone();
@@ -235,12 +243,13 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Kills the second processes.
+    /// Kills the processes started by `start_duplicate`.
     pub fn kill_duplicates(&mut self) {
         self.duplicates.clear();
     }
 
-    /// Waits until every node is ready and the gateways accept clients, as long as any other node makes progress.
+    /// Waits until every node is up and the gateways accept clients. The timeout restarts whenever a node
+    /// makes progress.
     pub fn wait_until_ready(&mut self, shutdown: &Shutdown) -> anyhow::Result<()> {
         let mut progressed = self.clock.now();
         loop {
@@ -263,8 +272,8 @@ impl LocalCluster {
         }
     }
 
-    /// Whether the start has made progress since the last call: a node that is not ready uses processor time or receives events, or an
-    /// engine executes the log.
+    /// Whether startup has progressed since the last call: a node that is not up yet has used CPU time or
+    /// received events, or an engine has replayed more of the log.
     pub fn has_progressed(&mut self) -> bool {
         let missing = self.board.not_ready();
         let (board, progress) = (&self.board, &mut self.progress);
@@ -312,7 +321,7 @@ impl LocalCluster {
     /// Receives the nodes' status messages.
     ///
     /// # Errors
-    /// A node has ended that was neither killed nor allowed to.
+    /// A node has exited unexpectedly.
     pub fn poll(&mut self) -> anyhow::Result<()> {
         let mut ended = self.take_ended()?.into_iter();
         match ended.find(|ended| !self.may_end.contains(&ended.node.name)) {
@@ -321,7 +330,8 @@ impl LocalCluster {
         }
     }
 
-    /// Receives the nodes' status messages, and returns the nodes that have ended since the last call. They can be started again.
+    /// Receives the nodes' status messages, and returns the nodes that have exited since the last call. Those
+    /// can be restarted.
     pub fn take_ended(&mut self) -> anyhow::Result<Vec<EndedNode>> {
         self.board.poll(self.clock.now())?;
         let mut ended = Vec::new();
@@ -356,7 +366,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Stops every node in order, and waits for the end of each.
+    /// Stops all nodes role by role, and waits for each to exit.
     ///
     /// # Errors
     /// A node did not shut down cleanly.
@@ -377,7 +387,7 @@ impl LocalCluster {
                 }
             }
         }
-        // Processes that were shared have no nodes any more.
+        // Shared processes keep running after their last node has stopped, so terminate them now.
         for process in self.running.iter_mut().filter(|process| process.is_shared()) {
             process.process.signal(Signal::TERM);
             let status = process.process.wait()?;
@@ -389,10 +399,10 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Asks a node to stop, and waits for its end.
+    /// Stops a node gracefully and waits for it to exit.
     ///
     /// # Errors
-    /// It did not shut down cleanly.
+    /// The node did not shut down cleanly.
     pub fn stop_node(&mut self, name: &str) -> anyhow::Result<()> {
         let at = self.process_index(name)?;
         let node = self.configuration.node(name)?.clone();
@@ -408,7 +418,8 @@ impl LocalCluster {
         at.with_context(|| format!("no node \"{node}\" is running"))
     }
 
-    /// Kills a node in the middle of its work, and no other. Its next start waits until the kernel has freed its ports and locks.
+    /// Kills a single node abruptly, even if it shares a process. Its next start waits until the kernel has
+    /// released its ports and locks.
     pub fn kill(&mut self, name: &str) -> anyhow::Result<()> {
         let at = self.process_index(name)?;
         if self.running[at].is_shared() {
@@ -420,7 +431,8 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Sends SIGKILL to a process with all its nodes. The name is that of a `[[process]]`, or of a node with a process of its own.
+    /// Sends SIGKILL to a process with all its nodes. The name is that of a `[[process]]`, or of a node with
+    /// a process of its own.
     pub fn kill_process(&mut self, name: &str) -> anyhow::Result<()> {
         let at = self.running.iter().position(|process| process.name == name);
         let mut process =
@@ -430,10 +442,10 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Sends SIGTERM to a process, and waits for its end.
+    /// Sends SIGTERM to a process and waits for it to exit.
     ///
     /// # Errors
-    /// It did not shut down cleanly.
+    /// The process did not shut down cleanly.
     pub fn stop_process(&mut self, name: &str) -> anyhow::Result<()> {
         let at = self.running.iter().position(|process| process.name == name);
         let mut process =
@@ -451,7 +463,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Starts a process that does not run, with all its nodes, and with the binaries of another directory if one is given.
+    /// Starts a stopped process with all its nodes, optionally with binaries from another directory.
     pub fn start_process(&mut self, name: &str, binaries: Option<&Path>) -> anyhow::Result<()> {
         let nodes = &self.configuration.nodes;
         let node = nodes.iter().find(|node| self.configuration.process_name(node) == name).cloned();
@@ -482,7 +494,8 @@ impl LocalCluster {
         self.running.iter().map(|process| (process.name.as_str(), process.process.id())).collect()
     }
 
-    /// Waits for the end of a node, and kills its process if it takes too long. Says how it ended if it had errors.
+    /// Waits for a node to exit, and kills its process on timeout. Returns a description if the exit was not
+    /// clean.
     fn wait_for_end(&mut self, at: usize, node: &NodeEntry) -> anyhow::Result<Option<String>> {
         let process = &mut self.running[at];
         let status = match process.wait_for_end(&node.name, self.clock, STOP_TIMEOUT)? {
@@ -508,14 +521,14 @@ impl LocalCluster {
         &self.board
     }
 
-    /// The clock of the board's times.
+    /// The clock that the status board's timestamps come from.
     #[must_use]
     pub fn clock(&self) -> Clock {
         self.clock
     }
 }
 
-/// How a node ended, with the last lines of its log.
+/// Describes a node's exit, with the last lines of its log.
 fn describe_end(configuration: &Configuration, node: &NodeEntry, status: ExitStatus) -> String {
     let last = last_lines(&log_of(configuration, node).unwrap_or_default());
     let log = log_of_process(configuration, configuration.process_name(node));
@@ -529,9 +542,11 @@ fn last_lines(text: &str) -> String {
     lines[lines.len().saturating_sub(LAST_LINES)..].iter().map(|line| format!("\n    {line}")).collect()
 }
 
-/// The program that runs a node of this role alone: the binary of the role, if the directory holds those of the core, else `lockstep`.
+/// The program to run for a standalone node: the role's binary if the directory also has those of all core
+/// roles, and `lockstep` otherwise.
 ///
-/// Where only `lockstep` is installed, a program called `logger` is another one.
+/// Requiring all of them avoids running the system's unrelated `logger` utility where only `lockstep` is
+/// installed.
 fn binary_of(binaries: &Path, role: Role) -> anyhow::Result<PathBuf> {
     let core = [Role::Sequencer, Role::Engine, Role::Logger, Role::Gateway, Role::Supervisor, role];
     if core.iter().all(|role| binaries.join(role.name()).exists()) {
@@ -540,7 +555,8 @@ fn binary_of(binaries: &Path, role: Role) -> anyhow::Result<PathBuf> {
     existing(program_in(binaries))
 }
 
-/// The program that contains all roles. A service names its own in place of a directory.
+/// The all-in-one program: `lockstep` in the directory `binaries`, or `binaries` itself if a custom service
+/// passed its own executable.
 fn program_in(binaries: &Path) -> PathBuf {
     if binaries.is_file() { binaries.to_owned() } else { binaries.join("lockstep") }
 }
@@ -554,7 +570,7 @@ fn existing(binary: PathBuf) -> anyhow::Result<PathBuf> {
     Ok(binary)
 }
 
-/// The directory of this program, which is that of the nodes' binaries.
+/// The directory of the current executable, where the nodes' binaries are expected.
 pub fn binaries_beside_this_one() -> anyhow::Result<PathBuf> {
     let this = std::env::current_exe().context("cannot find the path of this program")?;
     Ok(this.parent().context("the path of this program has no directory")?.to_owned())

@@ -1,4 +1,4 @@
-//! Reads what nodes show to monitoring: over HTTP, as Prometheus does.
+//! Scrapes and parses the nodes' Prometheus metrics.
 
 use anyhow::{Context, ensure};
 use cluster::Role;
@@ -24,7 +24,7 @@ pub fn get(address: SocketAddrV4, path: &str) -> anyhow::Result<(u16, String)> {
     Ok((code.with_context(|| format!("{}: no HTTP", url()))?, body.to_owned()))
 }
 
-/// A sample of the text format.
+/// One sample in the Prometheus text format.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Sample<'a> {
     /// The name, as in `lockstep_ready`.
@@ -36,7 +36,8 @@ pub struct Sample<'a> {
 }
 
 impl<'a> Sample<'a> {
-    /// The value of a label. No label of Lockstep contains quotes or commas.
+    /// The value of a label. The parsing is naive, which works because Lockstep's labels contain no quotes or
+    /// commas.
     #[must_use]
     pub fn label(&self, name: &str) -> Option<&'a str> {
         self.labels
@@ -45,7 +46,7 @@ impl<'a> Sample<'a> {
     }
 }
 
-/// All samples of a text.
+/// Parses the samples in a `/metrics` response.
 pub fn samples(text: &str) -> impl Iterator<Item = Sample<'_>> {
     text.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
         let (named, value) = line.rsplit_once(' ')?;
@@ -57,7 +58,7 @@ pub fn samples(text: &str) -> impl Iterator<Item = Sample<'_>> {
 /// The gateways' histogram of the time from an order's arrival to each stage.
 const ORDER_SECONDS: &str = "lockstep_gateway_order_seconds";
 
-/// The stages of an order, as its label `until` names them, and the words for the table.
+/// The stages of an order: the value of the `until` label, and the row title in the latency table.
 const STAGES: [(&str, &str); 4] = [
     ("stamped", "stamped (sequencer's clock)"),
     ("event", "first event there"),
@@ -79,10 +80,10 @@ struct Histogram {
 pub struct OrderLatency([Histogram; STAGES.len()]);
 
 impl OrderLatency {
-    /// What the gateways have measured since their start.
+    /// Scrapes and sums the latencies that all gateways have recorded since they started.
     ///
     /// # Errors
-    /// No gateway has an address for monitoring, or one does not answer.
+    /// No gateway has a `metrics` address, or one does not respond.
     pub fn read(configuration: &Configuration) -> anyhow::Result<Self> {
         let mut latency = Self::default();
         let gateways: Vec<_> =
@@ -115,7 +116,7 @@ impl OrderLatency {
         }
     }
 
-    /// What was measured after an earlier reading.
+    /// Subtracts an earlier reading, leaving what was recorded since then.
     #[must_use]
     pub fn since(mut self, earlier: &Self) -> Self {
         for (histogram, before) in self.0.iter_mut().zip(&earlier.0) {
@@ -130,7 +131,7 @@ impl OrderLatency {
 }
 
 impl Histogram {
-    /// A quantile in seconds, as if the values of a bucket were evenly distributed.
+    /// Estimates a quantile in seconds, by linear interpolation within its bucket.
     fn quantile(&self, share: f64) -> f64 {
         let wanted = share * self.count;
         let (mut from, mut below) = (0.0, 0.0);

@@ -4,12 +4,12 @@ use node::{Configuration, NodeEntry};
 use std::io;
 use std::path::PathBuf;
 
-/// The log file of a process, by its name: `node.log` in a directory of its own beside those of all nodes.
+/// The path of a process's log file: `node.log` in the data subdirectory that is named after the process.
 pub(crate) fn log_of_process(configuration: &Configuration, process: &str) -> PathBuf {
     configuration.data.join(process).join("node.log")
 }
 
-/// What a node has logged. Nodes that share a process share its file.
+/// Returns a node's log output. If the node shares a process, its lines are filtered out of the shared file.
 ///
 /// # Errors
 /// The file cannot be read.
@@ -18,7 +18,8 @@ pub fn log_of(configuration: &Configuration, node: &NodeEntry) -> io::Result<Str
     Ok(if configuration.process_of(node).is_some() { lines_of(&text, &node.name) } else { text })
 }
 
-/// The lines that name a node behind their time and level, each with those that continue it.
+/// Selects the log lines whose third field, after the time and level, is `node`, along with their
+/// continuation lines.
 fn lines_of(text: &str, node: &str) -> String {
     let mut is_of_node = false;
     let mut lines = String::new();

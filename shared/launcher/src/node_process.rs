@@ -1,4 +1,4 @@
-//! The process of one node, or of several.
+//! A child process that runs one or more nodes.
 
 use anyhow::Context;
 use rustix::process::{Pid, Signal, kill_process};
@@ -7,7 +7,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
 
-/// A running process. It is killed when this is dropped, and ends with the thread that started it.
+/// A running child process. It is killed on drop, and also exits when the thread that spawned it does.
 #[derive(Debug)]
 pub struct NodeProcess {
     child: Child,
@@ -15,11 +15,11 @@ pub struct NodeProcess {
 }
 
 impl NodeProcess {
-    /// Starts a node of a configuration, with the binary of its role or with `lockstep`. Its log lines are appended to a file, whose
-    /// directory is created.
+    /// Starts a configured node. `binary` is either the role's binary or `lockstep`. Log output is appended
+    /// to `log`, whose directory is created if needed.
     ///
     /// # Errors
-    /// The system starts no process, or does not write the file.
+    /// The process cannot be spawned, or the log file cannot be opened.
     pub fn start(
         binary: &Path,
         config: &Path,
@@ -32,7 +32,8 @@ impl NodeProcess {
         Self::spawn(command, log)
     }
 
-    /// Starts a `[[process]]` of a configuration, whose nodes are killed and started by lines, and which reports their ends.
+    /// Starts a configured `[[process]]`. Also returns its stdin, which takes commands to start, stop or kill
+    /// single nodes, and its stdout, which reports their exits.
     pub(crate) fn start_shared(
         binary: &Path,
         config: &Path,
@@ -72,41 +73,42 @@ impl NodeProcess {
         let _ = kill_process(self.id(), signal);
     }
 
-    /// Sends SIGKILL. The process does nothing more when this returns; the kernel may need some time to free its ports and locks.
+    /// Sends SIGKILL. The process does no more work once this returns, but the kernel may take some time to
+    /// release its ports and locks.
     pub fn kill(&mut self) {
-        // An error means that it has ended.
+        // An error only means that the process has already exited.
         let _ = self.child.kill();
     }
 
-    /// How it has ended, if it has.
+    /// The exit status, or `None` if the process is still running.
     ///
     /// # Errors
-    /// The system does not say.
+    /// The status cannot be queried.
     pub fn exit_status(&mut self) -> std::io::Result<Option<ExitStatus>> {
         self.child.try_wait()
     }
 
-    /// Waits until it has ended and the kernel has freed its ports and locks.
+    /// Waits until the process has exited and the kernel has released its ports and locks.
     ///
     /// # Errors
-    /// The system does not say.
+    /// The wait fails.
     pub fn wait(&mut self) -> std::io::Result<ExitStatus> {
         self.child.wait()
     }
 
-    /// What it and its predecessors have logged.
+    /// The contents of the log file, including the output of earlier runs.
     #[must_use]
     pub fn log_text(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }
 
-    /// The file that it logs to.
+    /// The path of the process's log file.
     #[must_use]
     pub fn log(&self) -> &Path {
         &self.log
     }
 
-    /// Milliseconds of processor time that all its threads have used; 0 if it has ended.
+    /// The CPU time used by all threads of the process, in milliseconds, or 0 if the process is gone.
     pub(crate) fn processor_time_ms(&self) -> u64 {
         let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.child.id())).unwrap_or_default();
         // The second field is the program's name in brackets, which may contain spaces and brackets.
@@ -123,7 +125,7 @@ fn command(
     environment: &[(&'static str, &'static str)],
 ) -> Command {
     let mut command = Command::new(binary);
-    // The binary of a role has no subcommands.
+    // Only the all-in-one program needs the `node` subcommand. Role binaries have none.
     if !crate::local_cluster::STOP_ORDER.iter().any(|role| binary.ends_with(role)) {
         command.arg("node");
     }
@@ -132,7 +134,8 @@ fn command(
         .arg(config)
         .args(["--node", name, "--with-parent"])
         .envs(environment.iter().copied())
-        // Ctrl-C in a terminal is for the launcher alone, which then stops the nodes in order.
+        // Use a separate process group, so that Ctrl-C reaches only the launcher, which then stops the nodes
+        // in order.
         .process_group(0);
     command
 }

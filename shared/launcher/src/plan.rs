@@ -1,4 +1,4 @@
-//! The configuration of a cluster for this machine alone: a `cluster.toml` with free ports, and with multicast groups of its own.
+//! Generates a `cluster.toml` for a single-machine cluster, with free ports and its own multicast groups.
 
 use crate::shape::{CORE_ROLES, DEVELOPMENT_SECTIONS, Shape, host_name};
 use crate::{ApiKey, Ports, Transport};
@@ -12,65 +12,69 @@ use std::path::{Path, PathBuf};
 pub struct Instrument {
     /// Symbol(55).
     pub symbol: String,
-    /// Digits behind the point of a price.
+    /// The number of decimal places in a price.
     pub price_decimals: u8,
     /// The smallest price step, in units of ten to the minus `price_decimals`.
     pub tick: i64,
-    /// Digits behind the point of a quantity.
+    /// The number of decimal places in a quantity.
     pub qty_decimals: u8,
     /// Quantities are multiples of this, in units of ten to the minus `qty_decimals`.
     pub lot: u64,
-    /// Where generated order flow begins, in the same unit as `tick`; `None` begins at 10,000 ticks.
+    /// The price at which generated order flow starts, in the same unit as `tick`. Defaults to 10,000 ticks.
     pub start_price: Option<i64>,
 }
 
-/// What the cluster consists of. By default, each node has a process of its own, and there are two sequencers, a hot and a warm engine,
-/// three loggers, three supervisors, and one gateway. [`LocalPlan::of`] makes the plans of other shapes.
+/// What the cluster consists of. By default, each node has a process of its own, and there are two
+/// sequencers, a hot and a warm engine, three loggers, three supervisors, and one gateway. [`LocalPlan::of`]
+/// makes the plans of other shapes.
 #[derive(Clone, Debug)]
 pub struct LocalPlan {
-    /// The cluster's name; `None` is one that no other cluster has.
+    /// The cluster's name. If `None`, a unique name is generated.
     pub name: Option<String>,
-    /// Which nodes share a process. Those that the exchange does not need have processes of their own.
+    /// The topology, which determines which core nodes share a process. Other nodes always get their own.
     pub shape: Shape,
-    /// Sequencers.
+    /// The number of sequencers.
     pub sequencers: usize,
-    /// Engines; the first is hot.
+    /// The number of engines. The first is hot.
     pub engines: usize,
-    /// Loggers.
+    /// The number of loggers.
     pub loggers: usize,
-    /// How many of them, from the first one on, keep a journal of events. Releases up to `45bf03f1` need one on each.
+    /// How many loggers, starting with the first, keep an event journal. Releases up to `45bf03f1` require
+    /// one on every logger.
     pub event_journals: usize,
-    /// `cluster.compact_events`, which releases up to `45bf03f1` do not know.
+    /// Whether to set `cluster.compact_events`, which releases up to `45bf03f1` do not support.
     pub compact_events: bool,
-    /// Gateways.
+    /// The number of gateways.
     pub gateways: usize,
-    /// Supervisors.
+    /// The number of supervisors.
     pub supervisors: usize,
-    /// Publishers of market data, each with a feed and the depth of the books.
+    /// The number of market data publishers, each with an order-by-order feed and a depth feed.
     pub publishers: usize,
-    /// Reporters.
+    /// The number of reporters.
     pub reporters: usize,
-    /// Whether a relay copies the log to another site on this machine. The code that starts that site also writes the certificates of the
-    /// section `[relay]`.
+    /// Whether a relay copies the log to another site on this machine. The code that starts that site also
+    /// writes the certificates of the section `[relay]`.
     pub relay: bool,
-    /// Web nodes. Each has a key of its own, and a session called WEB1, WEB2 and so on.
+    /// The number of web nodes. Each has its own API key and a session named WEB1, WEB2 and so on.
     pub webs: usize,
-    /// Whether each of them has an address for operators, and a session of its own called NODE1, NODE2 and so on.
+    /// Whether each web node also has an admin listener and a trusted session named NODE1, NODE2 and so on.
     pub admin: bool,
-    /// Sessions for clients, called CLIENT1, CLIENT2 and so on.
+    /// The number of client sessions, named CLIENT1, CLIENT2 and so on.
     pub sessions: usize,
-    /// Sessions that no load uses, called GUEST1, GUEST2 and so on: for people who try the cluster with clients of their own.
+    /// The number of sessions left free for people who connect their own clients, named GUEST1, GUEST2 and so
+    /// on.
     pub guests: usize,
-    /// Whether the cluster has EUR beside USD.
+    /// Whether to define EUR in addition to USD.
     pub has_euros: bool,
     /// The instruments.
     pub instruments: Vec<Instrument>,
-    /// The money of each web node and guest, in USD; a quarter of it is the value of what they hold of each instrument. `None` is more
-    /// than any run spends, as the clients have it.
+    /// The opening USD balance of each web and guest account. Each also holds about a quarter of that value
+    /// in every instrument. If `None`, they get the same practically unlimited funds as the clients.
     pub visitor_money: Option<u64>,
     /// Whether a session's orders are cancelled when it logs out or is disconnected.
     pub cancel_when_gone: bool,
-    /// How far from the reference price an order may be priced, in percent of the start price; `None` is no limit.
+    /// How far from the reference price an order may be priced, in percent of the start price; `None` is no
+    /// limit.
     pub collar_percent: Option<u8>,
     /// The transport between nodes.
     pub transport: Transport,
@@ -82,7 +86,7 @@ pub struct LocalPlan {
     pub network: String,
     /// The share of datagrams that every receiver drops, as in "5%".
     pub drop: Option<String>,
-    /// Seed of these drops.
+    /// The random seed for dropping datagrams.
     pub fault_seed: u64,
     /// The core of a node's most important thread (`pin`), by the node's name.
     pub pins: Vec<(String, usize)>,
@@ -140,7 +144,7 @@ impl Default for LocalPlan {
 }
 
 impl LocalPlan {
-    /// A cluster of this shape.
+    /// The default plan for a topology.
     #[must_use]
     pub fn of(shape: Shape) -> Self {
         let plan = Self { shape, ..Self::default() };
@@ -158,7 +162,8 @@ impl LocalPlan {
         }
     }
 
-    /// The nodes of the core on each shared process.
+    /// Distributes the core nodes round-robin over the shared processes. Returns each process's name and
+    /// nodes.
     fn processes(&self) -> Vec<(String, Vec<String>)> {
         let hosts = self.shape.hosts();
         let counts = [self.gateways, self.sequencers, self.engines, self.loggers, self.supervisors];
@@ -177,8 +182,9 @@ impl LocalPlan {
         (1..=self.sessions).map(|n| format!("CLIENT{n}")).collect()
     }
 
-    /// Writes `cluster.toml` and the keys of web nodes into a directory, and returns the path of the configuration. The cluster does not
-    /// start if another program takes one of its ports before the nodes do.
+    /// Writes `cluster.toml` and the keys of web nodes into a directory, and returns the path of the
+    /// configuration. The cluster does not start if another program takes one of its ports before the nodes
+    /// do.
     pub fn write(&self, directory: &Path) -> anyhow::Result<std::path::PathBuf> {
         let path = directory.join("cluster.toml");
         std::fs::write(&path, self.text()?).with_context(|| format!("cannot write {}", path.display()))?;
@@ -191,7 +197,8 @@ impl LocalPlan {
         Ok(path)
     }
 
-    /// The section `[network]`; nothing if it would be empty, so that `more` can have it.
+    /// Renders the `[network]` section. An empty one is omitted, so that `more` can supply the section
+    /// instead.
     fn network_section(&self, ports: &mut Ports) -> anyhow::Result<String> {
         let mut keys = self.network.clone();
         if self.transport != Transport::Multicast {
@@ -200,7 +207,8 @@ impl LocalPlan {
         if !self.transport.uses_multicast() {
             let core = self.sequencers + self.engines + self.loggers + self.gateways + self.supervisors;
             let nodes = core + self.publishers + self.reporters + usize::from(self.relay) + self.webs;
-            // `lockstep check --network` uses the port itself and the one before it.
+            // Reserve two extra ports, because `lockstep check --network` uses the base port and the one
+            // below it.
             writeln!(keys, "discovery_port = {}", ports.consecutive(nodes + 2)? + 1)?;
         }
         if let Some(directory) = &self.aeron {
@@ -216,7 +224,8 @@ impl LocalPlan {
     pub fn text(&self) -> anyhow::Result<String> {
         let mut ports = Ports::default();
         let group = {
-            // Two clusters on one machine must not share a group: the process id and a free port tell them apart.
+            // Two clusters on one machine must not share a group: the process id and a free port tell them
+            // apart.
             let salt = std::process::id() ^ (u32::from(ports.udp()?) << 8);
             let [_, a, b, _] = salt.to_be_bytes();
             move |last: u8| {
@@ -231,7 +240,7 @@ impl LocalPlan {
             writeln!(text, "compact_events = true")?;
         }
         writeln!(text, "\n[streams]")?;
-        // Aeron needs odd addresses for the first and the third.
+        // The order gives `sequenced` and `events` the odd addresses that Aeron requires.
         for (at, stream) in
             ["sequenced", "status", "events", "acks", "control", "engines"].into_iter().enumerate()
         {
@@ -322,7 +331,7 @@ fn relay_section(port: u16) -> String {
     )
 }
 
-/// The numbers of the web nodes' own sessions follow this one.
+/// The base id of the web nodes' trusted sessions: web node `n` has this id plus `n`.
 const OWN_SESSIONS: usize = 900;
 
 /// The file with the keys of a web node.
@@ -330,29 +339,30 @@ fn keys_of(web: usize) -> String {
     format!("web-{web}.keys")
 }
 
-/// The token of a web node's key. It is no secret: only this machine reaches the cluster.
+/// The token of a web node's API key. It need not be secret, since the cluster is reachable only from this
+/// machine.
 #[must_use]
 pub fn token_of(web: usize) -> String {
     format!("{:0>32}", format!("local-web-{web}"))
 }
 
-/// The money and shares of an account that can spend more than any run does; the shares in the smallest unit.
+/// Opening balances that are larger than any run can spend. Shares are in the instrument's smallest unit.
 const STARTING_MONEY: u64 = 1_000_000_000_000_000;
 const STARTING_SHARES: u64 = 1_000_000_000_000;
 
 impl Instrument {
-    /// A price as a decimal text.
+    /// Formats a price as a decimal string.
     fn price(&self, price: i64) -> String {
         let unit = 10_i64.pow(self.price_decimals.into());
         format!("{}.{:0>digits$}", price / unit, price % unit, digits = self.price_decimals.into())
     }
 
-    /// Where order flow begins.
+    /// The price at which generated order flow starts.
     fn first_price(&self) -> i64 {
         self.start_price.unwrap_or(10_000 * self.tick)
     }
 
-    /// A quantity as the configuration has it: a fraction is a text.
+    /// Formats a quantity as a TOML value: an integer, or a quoted string if the instrument allows fractions.
     fn quantity(&self, units: u64) -> String {
         if self.qty_decimals == 0 {
             return units.to_string();
@@ -361,7 +371,8 @@ impl Instrument {
         format!("\"{}.{:0>digits$}\"", units / unit, units % unit, digits = self.qty_decimals.into())
     }
 
-    /// The quantity that is worth about this many USD: one digit of it and zeros, and at least a lot.
+    /// The quantity worth about `value` USD, rounded down to one significant digit and to whole lots, but at
+    /// least one lot.
     fn quantity_worth(&self, value: u64) -> u64 {
         let price = u128::from(self.first_price().unsigned_abs().max(1));
         let quantity =
@@ -373,7 +384,8 @@ impl Instrument {
 }
 
 impl LocalPlan {
-    /// A participant, an account and a session for each client, and the instruments. All orders must be covered.
+    /// Writes the currencies, the instruments, and a participant, account and session for each client. All
+    /// instruments have funds checks enabled.
     fn market(&self, text: &mut String) -> anyhow::Result<()> {
         writeln!(text, "\n[[currency]]\nid = 1\ncode = \"USD\"\ndecimals = 6")?;
         if self.has_euros {
@@ -395,7 +407,7 @@ impl LocalPlan {
             writeln!(text, "\n[[account]]\nid = {id}\nparticipant = {id}")?;
             writeln!(text, "money = [{{ currency = \"USD\", amount = \"{money}\" }}]\nshares = [{shares}]")?;
             writeln!(text, "\n[[session]]\nid = {id}\ncomp_id = \"{comp_id}\"\nparticipant = {id}")?;
-            // No rate limits: the load measures what the cluster can do.
+            // Disable rate limits, so that load tests measure the cluster's capacity.
             writeln!(text, "max_rate = 0\nhard_rate = 0\nmax_in_flight = 0")?;
             if self.cancel_when_gone {
                 writeln!(text, "cancel_when = \"gone\"")?;

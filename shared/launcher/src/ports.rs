@@ -1,30 +1,31 @@
-//! Free ports for a cluster on this machine. No other program takes them between their choice and the start of the nodes.
+//! Allocates ports for a local cluster in such a way that they stay free until the nodes bind them.
 //!
-//! A port that the kernel assigns (port 0) may be assigned to another program as soon as it is closed. So these ports are below the range
-//! from which the kernel assigns. They come in blocks, and the first port of a block stays bound for as long as this process runs: other
-//! launchers then choose other blocks.
+//! An ephemeral port (from binding port 0) can be given to another program as soon as it is closed, so this
+//! module picks ports below the ephemeral range. It claims them in blocks. The first port of a block, its
+//! guard, stays bound for the life of this process, which makes other launchers skip the block.
 
 use anyhow::Context;
 use std::net::{Ipv4Addr, TcpListener, UdpSocket};
 use std::ops::Range;
 use std::sync::Mutex;
 
-/// Blocks are above the ports of well-known services, and below those of the default cluster.
+/// The range from which blocks are claimed: above well-known services and below the default cluster's ports.
 const BLOCKS: Range<u16> = 10_240..30_720;
-/// Ports of a block, including its guard.
+/// The number of ports in a block, including the guard port.
 const BLOCK_PORTS: u16 = 128;
 
-/// The blocks of this process. All its clusters draw from them, so that a process with hundreds of tests does not use up the blocks.
+/// The blocks claimed by this process. All its clusters share them, so that a process with hundreds of tests
+/// does not exhaust the range.
 static TAKEN: Mutex<TakenBlocks> = Mutex::new(TakenBlocks { guards: Vec::new(), left: 0..0 });
 
 struct TakenBlocks {
-    /// The first port of each block.
+    /// The listeners that keep the first port of each claimed block bound.
     guards: Vec<TcpListener>,
     /// The ports of the last block that were not chosen yet.
     left: Range<u16>,
 }
 
-/// Chooses free ports, each once.
+/// Hands out free ports, never the same one twice.
 #[derive(Debug, Default)]
 pub struct Ports(());
 
@@ -47,7 +48,7 @@ impl Ports {
         })
     }
 
-    /// The first of so many consecutive free UDP ports.
+    /// Finds `count` consecutive free UDP ports and returns the first.
     pub fn consecutive(&mut self, count: usize) -> anyhow::Result<u16> {
         anyhow::ensure!(
             count < usize::from(BLOCK_PORTS),
@@ -72,7 +73,7 @@ impl Ports {
     }
 }
 
-/// Takes a free block, and returns its ports behind the guard.
+/// Claims a free block by binding its guard port, and returns its remaining ports.
 fn take_block(guards: &mut Vec<TcpListener>) -> anyhow::Result<Range<u16>> {
     let (first, end) = (BLOCKS.start, first_assigned_port().min(BLOCKS.end));
     for guard in (first..end.saturating_sub(BLOCK_PORTS)).step_by(usize::from(BLOCK_PORTS)) {
@@ -88,7 +89,7 @@ fn take_block(guards: &mut Vec<TcpListener>) -> anyhow::Result<Range<u16>> {
     })
 }
 
-/// The first port of the range from which the kernel assigns.
+/// The start of the kernel's ephemeral port range.
 fn first_assigned_port() -> u16 {
     let range = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").ok();
     range.and_then(|text| text.split_whitespace().next()?.parse().ok()).unwrap_or(u16::MAX)

@@ -1,4 +1,5 @@
-//! The directory of a run's files: kept if the user has named one, else removed at the end unless the run failed.
+//! The directory of a run's files: kept if the user has named one, else removed at the end unless the run
+//! failed.
 
 use anyhow::Context;
 use std::io::Write;
@@ -7,14 +8,14 @@ use std::path::{Path, PathBuf};
 /// A directory for one run.
 #[derive(Debug)]
 pub enum RunDirectory {
-    /// It stays.
+    /// A directory that the user named, which is kept after the run.
     Kept(PathBuf),
-    /// It is removed at the end of a successful run.
+    /// A temporary directory, which is removed after a successful run.
     Temporary(tempfile::TempDir),
 }
 
 impl RunDirectory {
-    /// Creates the directory to keep, or a temporary one whose name begins with a prefix.
+    /// Creates the directory `keep`, or if that is `None`, a temporary one whose name starts with `prefix`.
     pub fn create(keep: Option<&Path>, prefix: &str) -> anyhow::Result<Self> {
         match keep {
             Some(directory) => {
@@ -38,13 +39,13 @@ impl RunDirectory {
         }
     }
 
-    /// Whether it stays.
+    /// Whether the directory is kept even after a successful run.
     #[must_use]
     pub fn is_kept(&self) -> bool {
         matches!(self, Self::Kept(_))
     }
 
-    /// Ends the run: prints where the files are if they stay, and returns the result of the run back.
+    /// Finishes the run. Prints the directory's path if it is kept, and passes `result` through.
     pub fn finish<T>(self, result: anyhow::Result<T>, out: &mut dyn Write) -> anyhow::Result<T> {
         match self {
             Self::Kept(path) => writeln!(out, "kept in {}", path.display())?,

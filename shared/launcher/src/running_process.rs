@@ -1,4 +1,5 @@
-//! A process of a running cluster with its nodes: a single one, or several, each of which can be killed, stopped and started alone.
+//! Tracks one process of a local cluster and its nodes. The nodes of a shared process can be killed, stopped
+//! and started individually.
 
 use crate::NodeProcess;
 use anyhow::Context;
@@ -12,26 +13,26 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 use wire::Nanos;
 
-/// How often a process without reports is asked whether it has ended.
+/// How often to check whether the process has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// A process whose nodes were started.
 pub(crate) struct RunningProcess {
-    /// Its name: that of its only node, or of the `[[process]]`.
+    /// The name of the `[[process]]`, or of the node if it runs alone.
     pub(crate) name: String,
     pub(crate) process: NodeProcess,
-    /// Its nodes that run.
+    /// The nodes that are currently running.
     nodes: Vec<NodeEntry>,
-    /// Nodes that have ended and were not returned yet.
+    /// Node exits that the caller has not collected yet.
     ended: Vec<(NodeEntry, ExitStatus)>,
-    /// How nodes are reached that share the process.
+    /// The control pipes of a shared process. `None` for a single-node process.
     control: Option<NodeControl>,
 }
 
 /// The pipes of `lockstep node --commands`.
 struct NodeControl {
     commands: ChildStdin,
-    /// The name and the exit code of each node that ends.
+    /// Receives the name and exit code of each node that exits.
     ends: Receiver<(String, u8)>,
 }
 
@@ -40,7 +41,7 @@ impl NodeControl {
         let (sender, ends) = channel();
         let read = move || {
             for line in BufReader::new(reports).lines().map_while(Result::ok) {
-                // The receiver is dropped with the process.
+                // A failed send means that the process handle was dropped, so stop reading.
                 if parse_end(&line).is_some_and(|end| sender.send(end).is_err()) {
                     return;
                 }
@@ -60,14 +61,14 @@ impl NodeControl {
     }
 }
 
-/// A line `ended NODE CODE`.
+/// Parses a line of the form `ended NODE CODE`.
 fn parse_end(line: &str) -> Option<(String, u8)> {
     let (node, code) = line.strip_prefix("ended ")?.split_once(' ')?;
     Some((node.to_owned(), code.parse().ok()?))
 }
 
 impl RunningProcess {
-    /// A process that is one node.
+    /// Wraps a process that runs a single node.
     pub(crate) fn alone(process: NodeProcess, node: NodeEntry) -> Self {
         Self { name: node.name.clone(), process, nodes: vec![node], ended: Vec::new(), control: None }
     }
@@ -86,7 +87,7 @@ impl RunningProcess {
         Ok(Self { name: name.to_owned(), process, nodes, ended: Vec::new(), control })
     }
 
-    /// Its nodes that run.
+    /// The nodes that are currently running.
     pub(crate) fn nodes(&self) -> &[NodeEntry] {
         &self.nodes
     }
@@ -95,12 +96,12 @@ impl RunningProcess {
         self.nodes.iter().any(|running| running.name == node)
     }
 
-    /// Whether further nodes can be started in it.
+    /// Whether this is a `[[process]]`, whose nodes can be controlled individually.
     pub(crate) fn is_shared(&self) -> bool {
         self.control.is_some()
     }
 
-    /// Starts a node again that has ended in this process.
+    /// Restarts an exited node within this shared process.
     pub(crate) fn start_node(&mut self, node: &NodeEntry) -> anyhow::Result<()> {
         let control = self.control.as_mut().context("the process is a single node")?;
         control.send("start", &node.name)?;
@@ -108,7 +109,7 @@ impl RunningProcess {
         Ok(())
     }
 
-    /// Asks a node to end: SIGTERM, or the same for a node that shares the process.
+    /// Requests a graceful stop: with SIGTERM, or with a `stop` command if the node shares the process.
     pub(crate) fn request_end(&mut self, node: &str) -> anyhow::Result<()> {
         match &mut self.control {
             Some(control) => control.send("stop", node),
@@ -119,7 +120,7 @@ impl RunningProcess {
         }
     }
 
-    /// Ends a node in the middle of its work, while the others of the process go on. Returns once it does nothing more.
+    /// Kills one node abruptly while the rest of the process keeps running, and waits until it has stopped.
     pub(crate) fn kill_node(&mut self, node: &str, clock: Clock, timeout: Nanos) -> anyhow::Result<()> {
         let control = self.control.as_mut().context("the process is a single node")?;
         control.send("kill", node)?;
@@ -129,7 +130,7 @@ impl RunningProcess {
         })
     }
 
-    /// Waits until a node has ended. `None`: it still runs after this time.
+    /// Waits for a node to exit. Returns `None` on timeout.
     pub(crate) fn wait_for_end(
         &mut self,
         node: &str,
@@ -156,20 +157,21 @@ impl RunningProcess {
         }
     }
 
-    /// Whether it has ended, and the end of each of its nodes was noticed.
+    /// Whether the process has exited and the exits of all its nodes have been collected.
     pub(crate) fn has_ended(&mut self) -> anyhow::Result<bool> {
         let has_exited = self.process.exit_status()?.is_some();
         Ok(has_exited && self.nodes.is_empty() && self.ended.is_empty())
     }
 
-    /// The nodes that have ended since the last call, with their exit status.
+    /// The nodes that have exited since the last call, with their exit statuses.
     pub(crate) fn take_ended(&mut self) -> anyhow::Result<Vec<(NodeEntry, ExitStatus)>> {
         self.receive_ends()?;
         Ok(std::mem::take(&mut self.ended))
     }
 
     fn receive_ends(&mut self) -> anyhow::Result<()> {
-        // First, since reports may have come before the process ended.
+        // Check the process before draining its reports, so that nodes that exited before the process keep
+        // their own exit codes.
         let status = self.process.exit_status()?;
         while let Some((node, code)) = self.control.as_ref().and_then(|control| control.ends.try_recv().ok())
         {
@@ -183,7 +185,7 @@ impl RunningProcess {
 
     fn handle_end(&mut self, node: &str, code: u8) {
         if let Some(at) = self.nodes.iter().position(|running| running.name == node) {
-            // As wait(2) encodes the exit of a process.
+            // Encode the exit code as a wait(2) status.
             let status = ExitStatus::from_raw(i32::from(code) << 8);
             self.ended.push((self.nodes.remove(at), status));
         }

@@ -1,18 +1,20 @@
-//! The shapes of a cluster: how many nodes it has, and which of them share a process.
+//! Cluster topologies ("shapes"): how many nodes there are, and which of them share a process.
 
 /// The shape of a cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Shape {
     /// One process with one node of each role: for development. The cluster stops when it exits.
     Development,
-    /// Three processes, each with a sequencer, an engine, a logger, a supervisor and a gateway. Any one may die.
+    /// Three processes, each with a sequencer, an engine, a logger, a supervisor and a gateway. Any one may
+    /// die.
     ThreeHosts,
     /// A process for each node.
     #[default]
     OneRoleAHost,
 }
 
-/// The roles of the core, in the order in which an order passes them. Nodes on one thread work in the order of its list.
+/// The core roles, in the order in which a client's order passes through them. This matters because nodes
+/// that share a thread run in the order in which they are listed.
 pub const CORE_ROLES: [&str; 5] = ["gateway", "sequencer", "engine", "logger", "supervisor"];
 
 impl Shape {
@@ -26,7 +28,7 @@ impl Shape {
         }
     }
 
-    /// The number of processes in which nodes of the core share a thread.
+    /// The number of shared processes that host the core nodes, or 0 if every node has its own.
     #[must_use]
     pub const fn hosts(self) -> usize {
         match self {
@@ -37,8 +39,8 @@ impl Shape {
     }
 }
 
-/// The sections with which a cluster for development is ready sooner: the only supervisor need not wait until others could have elected a
-/// leader, and short segments of the log are allocated and checked in less time.
+/// Configuration sections that make a development cluster start faster. A lone supervisor needs no long
+/// election timeout, and small log segments are quicker to allocate and verify.
 pub const DEVELOPMENT_SECTIONS: [(&str, &str); 2] = [
     (
         "[timing]",
@@ -50,7 +52,7 @@ pub const DEVELOPMENT_SECTIONS: [(&str, &str); 2] = [
     ),
 ];
 
-/// The name of a process with several nodes, from 1.
+/// The name of a shared process, numbered from 1.
 #[must_use]
 pub fn host_name(number: usize) -> String {
     format!("host-{number}")

@@ -1,4 +1,5 @@
-//! Standard output that another program may stop reading, as in `lockstep status | head`. That is no failure of this program.
+//! A wrapper for standard output that recognizes a closed pipe, as in `lockstep status | head`, so that it is
+//! not reported as a failure.
 
 use std::fmt;
 use std::io::{self, ErrorKind, StdoutLock, Write};
@@ -25,7 +26,8 @@ pub fn stdout() -> Stdout {
     Stdout(io::stdout().lock())
 }
 
-/// Whether an error is only that the reader of standard output has closed it. Other broken pipes are failures.
+/// Whether `error` was caused by the reader closing standard output. A broken pipe anywhere else is a real
+/// failure and returns false.
 #[must_use]
 pub fn is_output_closed(error: &anyhow::Error) -> bool {
     let is_closed = |cause: &&(dyn std::error::Error + 'static)| {

@@ -1,4 +1,4 @@
-//! What carries the streams of a cluster on this machine: multicast, unicast, or Aeron with a media driver of the cluster's own.
+//! The stream transport of a local cluster: multicast, unicast, or Aeron with a dedicated media driver.
 
 #[cfg(feature = "aeron")]
 use anyhow::Context;
@@ -20,7 +20,8 @@ pub enum Transport {
     AeronUnicast,
 }
 
-/// The media driver, if the transport needs one. It must run before the cluster starts and until it has stopped.
+/// The media driver, if the transport needs one. It must run before the cluster starts and until it has
+/// stopped.
 #[derive(Debug, Default)]
 pub struct RunningTransport {
     #[cfg(feature = "aeron")]
@@ -28,7 +29,7 @@ pub struct RunningTransport {
 }
 
 impl Transport {
-    /// Its name, on the command line and in the configuration.
+    /// The transport's name on the command line and in the configuration.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -39,19 +40,19 @@ impl Transport {
         }
     }
 
-    /// Whether it needs a media driver.
+    /// Whether the transport uses Aeron and so needs a media driver.
     #[must_use]
     pub const fn is_aeron(self) -> bool {
         matches!(self, Self::Aeron | Self::AeronUnicast)
     }
 
-    /// Whether it needs multicast.
+    /// Whether the transport needs multicast.
     #[must_use]
     pub const fn uses_multicast(self) -> bool {
         matches!(self, Self::Multicast | Self::Aeron)
     }
 
-    /// Starts the media driver, if there has to be one.
+    /// Starts the Aeron media driver, if the transport needs one.
     #[cfg(feature = "aeron")]
     pub fn start(self) -> anyhow::Result<RunningTransport> {
         let driver = match self {
@@ -64,7 +65,7 @@ impl Transport {
         Ok(RunningTransport { driver })
     }
 
-    /// Starts the media driver, if there has to be one.
+    /// Fails if the transport needs Aeron, which this build lacks. Other transports have nothing to start.
     #[cfg(not(feature = "aeron"))]
     pub fn start(self) -> anyhow::Result<RunningTransport> {
         anyhow::ensure!(

@@ -1,10 +1,12 @@
-//! Memory: vectors that never move, large buffers in huge pages (Linux transparent huge pages), and prefetching. Memory that
-//! several processes share: [`shared`].
+//! Low-level memory utilities: vectors that grow without moving, transparent huge pages for large buffers,
+//! prefetching, and memory shared between processes ([`shared`]).
 //!
-//! A process that accesses hundreds of megabytes at random has fewer TLB misses with huge pages. It also exits
-//! faster, since the kernel has fewer pages to free; an engine's successor needs that core.
+//! Huge pages reduce TLB misses in a process that accesses hundreds of megabytes at random. They also speed
+//! up its exit, since the kernel has fewer pages to free. That matters when an engine dies, because its
+//! successor needs the CPU core.
 //!
-//! Advice changes no byte of a buffer, and nothing is lost where kernel or processor ignore it.
+//! Huge page advice and prefetches are only hints. They never change a buffer's contents, and the kernel or
+//! CPU may safely ignore them.
 
 #![allow(
     unsafe_code,
@@ -28,14 +30,14 @@ const PAGE_LEN: usize = 4 << 10;
 /// Size of a cache line, in bytes.
 const CACHE_LINE_LEN: usize = 64;
 
-/// Keeps the allocator from using up a limited address space (`ulimit -v`): glibc reserves 64 MiB for each thread, up to eight times the
-/// number of cores. Call it before the process starts threads.
+/// Limits the number of malloc arenas under `ulimit -v`. By default glibc reserves a 64 MiB arena per thread,
+/// up to eight per core, which could exhaust the address space. Call this before starting any threads.
 pub fn fit_allocator_to_address_space() {
     #[cfg(target_env = "gnu")]
     if let Some(limit) = rustix::process::getrlimit(rustix::process::Resource::As).current {
-        // One arena for each GiB leaves fifteen sixteenths to everything else.
+        // Allow one 64 MiB arena per GiB, so that arenas reserve only 1/16 of the address space.
         let arenas = i32::try_from(limit >> 30).unwrap_or(i32::MAX).max(1);
-        // SAFETY: the call sets a number in the allocator, under the allocator's own lock.
+        // SAFETY: `mallopt` only sets an allocator parameter, under the allocator's own lock.
         unsafe { libc::mallopt(libc::M_ARENA_MAX, arenas) };
     }
 }
@@ -51,23 +53,25 @@ pub fn with_huge_pages<T>(buffer: Vec<T>) -> Vec<T> {
     buffer
 }
 
-/// Gives advice about the whole pages of an allocation of the caller's. It must be advice that keeps their content.
+/// Calls `madvise` on the whole pages within a range. The caller must own the range, and `advice` must
+/// preserve the pages' contents.
 fn advise(first: *const u8, bytes: usize, advice: Advice) {
     let skipped = first.align_offset(PAGE_LEN);
     let whole = bytes.saturating_sub(skipped) & !(PAGE_LEN - 1);
-    // SAFETY: these pages lie within the caller's allocation. The advice changes neither what they hold nor who in this process may
-    // use them.
+    // SAFETY: the pages lie within the caller's allocation, and the advice changes neither their contents nor
+    // their accessibility in this process.
     let advised = unsafe { madvise(first.wrapping_add(skipped).cast_mut().cast(), whole, advice) };
-    // A kernel that does not know the advice refuses it, and the pages stay as they are.
+    // Ignore errors. A kernel that does not support the advice leaves the pages unchanged.
     let _ = advised;
 }
 
-/// Marks a branch as rare. `std::hint::cold_path` needs Rust 1.95.
+/// Marks a branch as unlikely. This stands in for `std::hint::cold_path`, which needs Rust 1.95.
 #[cold]
 #[inline]
 pub fn cold_path() {}
 
-/// Appends an element that is made in its place. [`Vec::push`] makes it first, keeps it on the stack while the vector may grow, and copies it.
+/// Appends an element, constructing it in place. [`Vec::push`] would build the element on the stack, keep it
+/// there across a possible reallocation, and then copy it.
 #[inline(always)]
 pub fn push_with<T>(vector: &mut Vec<T>, element: impl FnOnce() -> T) {
     let len = vector.len();
@@ -75,15 +79,16 @@ pub fn push_with<T>(vector: &mut Vec<T>, element: impl FnOnce() -> T) {
         cold_path();
         vector.reserve(1);
     }
-    // SAFETY: there is room for another element, which is initialized before it counts.
+    // SAFETY: the vector has capacity for one more element, which is initialized before the length is
+    // increased.
     unsafe {
         vector.as_mut_ptr().add(len).write(element());
         vector.set_len(len.wrapping_add(1));
     }
 }
 
-/// Starts to load the cache lines of `elements[at]`, and does not wait for them. `at` may be any number: what lies
-/// outside of the slice is not accessed.
+/// Prefetches the cache lines of `elements[at]`. An out-of-bounds `at` is harmless, because the address is
+/// never dereferenced.
 #[inline(always)]
 pub fn prefetch<T>(elements: &[T], at: usize) {
     let first = elements.as_ptr().wrapping_add(at).cast::<u8>();
@@ -92,7 +97,7 @@ pub fn prefetch<T>(elements: &[T], at: usize) {
     }
 }
 
-/// Starts to load all cache lines of these bytes.
+/// Prefetches the cache lines of `bytes`.
 #[inline]
 pub fn prefetch_bytes(bytes: &[u8]) {
     bytes.chunks(CACHE_LINE_LEN).for_each(|line| prefetch_line(line.as_ptr()));
@@ -103,22 +108,23 @@ fn prefetch_line(address: *const u8) {
     #[cfg(target_arch = "x86_64")]
     {
         use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-        // SAFETY: the instruction is a hint. It reads nothing that the program can see, and ignores invalid addresses.
+        // SAFETY: the instruction is a hint. It reads nothing that the program can see, and ignores invalid
+        // addresses.
         unsafe { _mm_prefetch::<_MM_HINT_T0>(address.cast()) };
     }
     #[cfg(not(target_arch = "x86_64"))]
     let _ = address;
 }
 
-/// Words of a cache line.
+/// The number of `u32` words in a cache line.
 pub const LINE_WORDS: usize = CACHE_LINE_LEN / size_of::<u32>();
 
-/// A cache line of words.
+/// An aligned cache line of `u32` words.
 #[derive(Clone, Copy, Debug, Default)]
 #[repr(C, align(64))]
 pub struct Line(pub [u32; LINE_WORDS]);
 
-/// A bit for each word of a cache line whose bits under `mask` are `wanted`.
+/// Returns a bitmask in which bit `i` is set if `line[i] & mask == wanted`.
 #[inline(always)]
 #[must_use]
 pub fn matching_words(line: &[u32; LINE_WORDS], mask: u32, wanted: u32) -> u32 {
@@ -128,14 +134,14 @@ pub fn matching_words(line: &[u32; LINE_WORDS], mask: u32, wanted: u32) -> u32 {
             __m128i, _mm_and_si128, _mm_cmpeq_epi32, _mm_loadu_si128, _mm_movemask_epi8, _mm_packs_epi16,
             _mm_packs_epi32, _mm_set1_epi32,
         };
-        // SAFETY: every processor of this architecture has these instructions. The loads read the sixteen words of the line, four at a
-        // time, and need no alignment.
+        // SAFETY: every x86-64 CPU supports SSE2. The unaligned loads read exactly the sixteen words of the
+        // line, four at a time.
         unsafe {
             let (mask, wanted) = (_mm_set1_epi32(mask.cast_signed()), _mm_set1_epi32(wanted.cast_signed()));
             let words = line.as_ptr().cast::<__m128i>();
             let four =
                 |quarter| _mm_cmpeq_epi32(_mm_and_si128(_mm_loadu_si128(words.add(quarter)), mask), wanted);
-            // Each comparison gives -1 or 0 in 32 bits, which 8 bits hold as well.
+            // Each comparison yields -1 or 0, so packing the 32-bit lanes into 8 bits loses nothing.
             let (low, high) = (_mm_packs_epi32(four(0), four(1)), _mm_packs_epi32(four(2), four(3)));
             _mm_movemask_epi8(_mm_packs_epi16(low, high)).cast_unsigned()
         }
@@ -144,7 +150,7 @@ pub fn matching_words(line: &[u32; LINE_WORDS], mask: u32, wanted: u32) -> u32 {
     line.iter().rev().fold(0, |found, word| found << 1 | u32::from(word & mask == wanted))
 }
 
-/// A bit for each of ten tags that is `wanted`.
+/// Returns a bitmask in which bit `i` is set if `tags[i] == wanted`.
 #[inline(always)]
 #[must_use]
 pub fn matching_tags(tags: &[u16; 10], wanted: u16) -> u32 {
@@ -153,7 +159,8 @@ pub fn matching_tags(tags: &[u16; 10], wanted: u16) -> u32 {
         use std::arch::x86_64::{
             _mm_cmpeq_epi16, _mm_loadu_si128, _mm_movemask_epi8, _mm_packs_epi16, _mm_set1_epi16,
         };
-        // SAFETY: every processor of this architecture has these instructions. The loads read tags 0 to 7 and 2 to 9, and need no alignment.
+        // SAFETY: every x86-64 CPU supports SSE2. The unaligned loads read tags 0 to 7 and 2 to 9, which are
+        // in bounds.
         let found = unsafe {
             let eight = |first| {
                 _mm_cmpeq_epi16(

@@ -1,4 +1,5 @@
-//! A vector whose elements stay where they are when it grows.
+//! A vector that grows in place, inside address space that it reserves up front. Unlike a `Vec`, it therefore
+//! never stalls a command to copy its elements, as long as it stays within the reservation.
 
 use super::{HUGE_PAGE_LEN, PAGE_LEN};
 use rustix::mm::{Advice, MapFlags, MprotectFlags, ProtFlags, madvise, mmap_anonymous, mprotect, munmap};
@@ -10,30 +11,33 @@ use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 use std::ptr::{self, NonNull};
 
-/// The first elements for which there is room if a vector was made without.
+/// The minimum capacity after a push has to grow the vector.
 const MIN_CAPACITY: usize = 64;
-/// A vector reserves one of so many shares of a limited address space. A process has some dozens of vectors.
+/// Under `ulimit -v`, a vector reserves in advance at most the limit divided by this number, since a process
+/// has dozens of these vectors.
 const SHARES_OF_LIMIT: usize = 1024;
 
-/// A vector that reserves address space for the most elements that it may have. So it grows without copying them, and the kernel
-/// provides memory where it is first used. Beyond the reserved space it moves like a [`Vec`].
+/// A vector that reserves address space for its expected maximum length, so that it grows without copying its
+/// elements. The kernel supplies physical pages on first use. Beyond the reservation, it reallocates like a
+/// [`Vec`].
 pub struct ReservedVec<T> {
     space: AddressSpace,
     first: NonNull<T>,
     len: usize,
-    /// Elements whose memory can be accessed.
+    /// The number of elements whose pages are readable and writable.
     capacity: usize,
-    /// Elements that fit into the address space.
+    /// The number of elements that fit in the reserved address space.
     most: usize,
     elements: PhantomData<T>,
 }
 
 // SAFETY: the vector owns its elements and their memory, as a `Vec` does.
 unsafe impl<T: Send> Send for ReservedVec<T> {}
-// SAFETY: the same.
+// SAFETY: the vector owns its elements and their memory, as a `Vec` does, and a shared reference to it gives
+// only shared access to them.
 unsafe impl<T: Sync> Sync for ReservedVec<T> {}
 
-/// A range of addresses, which is given back when this is dropped.
+/// A reserved range of virtual addresses, which is unmapped on drop.
 struct AddressSpace {
     start: *mut c_void,
     bytes: usize,
@@ -42,7 +46,8 @@ struct AddressSpace {
 impl AddressSpace {
     const NONE: Self = Self { start: ptr::null_mut(), bytes: 0 };
 
-    /// Reserves addresses whose memory cannot be accessed yet, so that none is accounted for; `None` if there are not so many.
+    /// Reserves an inaccessible range, which does not count as committed memory. Returns `None` if there is
+    /// not enough address space.
     fn reserve(bytes: usize) -> Option<Self> {
         // SAFETY: the kernel chooses addresses that nothing else uses.
         let start = unsafe {
@@ -60,7 +65,8 @@ impl AddressSpace {
 impl Drop for AddressSpace {
     fn drop(&mut self) {
         if self.bytes > 0 {
-            // SAFETY: the range was reserved as a whole, and its owner, which is being dropped too, was the only one to use it.
+            // SAFETY: this is exactly the range that was mapped, and its only user, the owning vector, is
+            // being dropped too.
             let unmapped = unsafe { munmap(self.start, self.bytes) };
             debug_assert!(unmapped.is_ok(), "the range is the reserved one");
         }
@@ -68,9 +74,10 @@ impl Drop for AddressSpace {
 }
 
 impl<T> ReservedVec<T> {
-    /// An empty vector with room for `capacity` elements, and address space for `most`.
+    /// Creates an empty vector with capacity for `capacity` elements and reserved address space for `most`.
     ///
-    /// In a process whose address space is limited (`ulimit -v`), it gets only a small share of that in advance.
+    /// If the address space is limited (`ulimit -v`), the reservation is capped at a small share of that
+    /// limit.
     #[must_use]
     pub fn new(capacity: usize, most: usize) -> Self {
         const { assert!(align_of::<T>() <= PAGE_LEN) };
@@ -86,7 +93,7 @@ impl<T> ReservedVec<T> {
             made.capacity = usize::MAX;
             return made;
         }
-        // The first element lies at the beginning of a huge page.
+        // Reserve extra space so that the first element can be aligned to a huge page.
         let reserve = |elements: usize| {
             let bytes = elements.max(1).checked_mul(size_of::<T>())?.checked_add(HUGE_PAGE_LEN + PAGE_LEN)?;
             Some((AddressSpace::reserve(bytes)?, elements.max(1)))
@@ -102,37 +109,42 @@ impl<T> ReservedVec<T> {
         (made.space, made.most) = (space, most);
         made.open(capacity);
         if capacity * size_of::<T>() >= HUGE_PAGE_LEN {
-            // What is added later has ordinary pages: clearing a huge one takes longer than a command should.
-            // SAFETY: these pages are the vector's own. The advice changes neither what they hold nor who may use them.
+            // Only the initial capacity gets huge pages. Later growth uses normal pages, because zeroing a
+            // huge page takes longer than a command should.
+            // SAFETY: the vector owns these pages, and the advice changes neither their contents nor their
+            // accessibility.
             let advised = unsafe { madvise(first.cast(), capacity * size_of::<T>(), Advice::LinuxHugepage) };
-            // A kernel without huge pages refuses it.
+            // Ignore the error from a kernel that does not support huge pages.
             let _ = advised;
         }
         made
     }
 
-    /// An empty vector with address space for `most` elements, for what is accessed at random: all of it has huge pages, also what is added
-    /// later. The kernel clears each when it is first used, which takes some tens of microseconds.
+    /// Creates an empty vector with address space for `most` elements, intended for randomly accessed data.
+    /// The whole reservation uses huge pages, including later growth. The kernel zeroes each huge page on
+    /// first use, which takes tens of microseconds.
     #[must_use]
     pub fn with_huge_pages(most: usize) -> Self {
         let made = Self::new(0, most);
         let bytes = made.most.saturating_mul(size_of::<T>()) & !(PAGE_LEN - 1);
         if !made.space.start.is_null() && bytes >= HUGE_PAGE_LEN {
-            // SAFETY: these pages are the vector's own. The advice changes neither what they hold nor who may use them.
+            // SAFETY: the vector owns these pages, and the advice changes neither their contents nor their
+            // accessibility.
             let advised = unsafe { madvise(made.first.as_ptr().cast(), bytes, Advice::LinuxHugepage) };
-            // A kernel without huge pages refuses it.
+            // Ignore the error from a kernel that does not support huge pages.
             let _ = advised;
         }
         made
     }
 
-    /// Makes the memory of so many elements accessible. They fit into the address space.
+    /// Makes the pages of the first `capacity` elements readable and writable. They must fit in the
+    /// reservation.
     fn open(&mut self, capacity: usize) {
         let bytes = (capacity * size_of::<T>()).next_multiple_of(PAGE_LEN);
         if bytes > 0 {
             let access = MprotectFlags::READ | MprotectFlags::WRITE;
-            // SAFETY: the range begins at a page of the reserved space, and ends at most one page behind its last element, for which
-            // there is room.
+            // SAFETY: the range starts on a page boundary inside the reservation. It ends at most one page
+            // past the last element, and the reservation includes that extra page.
             if unsafe { mprotect(self.first.as_ptr().cast(), bytes, access) }.is_err() {
                 handle_alloc_error(Layout::array::<T>(capacity).unwrap_or(Layout::new::<T>()));
             }
@@ -140,7 +152,8 @@ impl<T> ReservedVec<T> {
         self.capacity = (bytes / size_of::<T>()).min(self.most);
     }
 
-    /// Makes room for so many elements in all.
+    /// Ensures capacity for `capacity` elements in total. Unlike in `Vec::reserve`, the count is not
+    /// additional.
     pub fn reserve(&mut self, capacity: usize) {
         if capacity <= self.capacity {
             return;
@@ -149,8 +162,8 @@ impl<T> ReservedVec<T> {
             return self.open(capacity);
         }
         let mut moved = Self::new(capacity, capacity.saturating_mul(2));
-        // SAFETY: the two have different memory, with room for these elements. They belong to the new vector from here on, since the old
-        // one forgets them.
+        // SAFETY: the two allocations are disjoint and both can hold `len` elements. The old vector's length
+        // is zeroed next, so only the new one owns the elements.
         unsafe { ptr::copy_nonoverlapping(self.first.as_ptr(), moved.first.as_ptr(), self.len) };
         moved.len = std::mem::take(&mut self.len);
         *self = moved;
@@ -169,14 +182,14 @@ impl<T> ReservedVec<T> {
         self.push_with(|| element);
     }
 
-    /// Appends an element that is made in its place.
+    /// Appends an element, constructing it in place.
     #[inline(always)]
     pub fn push_with(&mut self, element: impl FnOnce() -> T) {
         let len = self.len;
         if len == self.capacity {
             self.grow();
         }
-        // SAFETY: there is room for another element behind the last one.
+        // SAFETY: `len < capacity`, so the slot after the last element is writable.
         unsafe { self.first.add(len).write(element()) };
         self.len = len.wrapping_add(1);
     }
@@ -184,16 +197,16 @@ impl<T> ReservedVec<T> {
     /// Removes the last element.
     pub fn pop(&mut self) -> Option<T> {
         self.len = self.len.checked_sub(1)?;
-        // SAFETY: this element was initialized, and does not belong to the vector any more.
+        // SAFETY: the element is initialized, and the shortened vector no longer owns it.
         Some(unsafe { self.first.add(self.len).read() })
     }
 
-    /// Removes all elements from this one on.
+    /// Shortens the vector to `len` elements and drops the rest.
     pub fn truncate(&mut self, len: usize) {
         let count = self.len.saturating_sub(len);
         if count > 0 {
             self.len = len;
-            // SAFETY: these elements were initialized, and do not belong to the vector any more.
+            // SAFETY: the elements are initialized, and the shortened vector no longer owns them.
             unsafe { ptr::slice_from_raw_parts_mut(self.first.add(len).as_ptr(), count).drop_in_place() };
         }
     }
@@ -203,7 +216,7 @@ impl<T> ReservedVec<T> {
         self.truncate(0);
     }
 
-    /// Removes elements or appends copies of `element` until there are so many.
+    /// Sets the length to `len`, by truncating or by appending clones of `element`.
     pub fn resize(&mut self, len: usize, element: T)
     where
         T: Clone,
@@ -217,12 +230,12 @@ impl<T> ReservedVec<T> {
 }
 
 impl ReservedVec<crate::Line> {
-    /// So many lines of zeros. The kernel provides the pages when they are first used.
+    /// Creates a vector of `len` zeroed cache lines. The kernel supplies the pages on first use.
     #[must_use]
     pub fn zeroed(len: usize, has_huge_pages: bool) -> Self {
         let mut made = Self::new(if has_huge_pages { len } else { 0 }, len);
         made.reserve(len);
-        // Anonymous memory that was never written is zero, and that is a valid line.
+        // No initialization is needed: fresh anonymous memory is zeroed, which is a valid `Line`.
         made.len = len;
         made
     }
@@ -239,7 +252,7 @@ impl<T> Deref for ReservedVec<T> {
 
     #[inline]
     fn deref(&self) -> &[T] {
-        // SAFETY: these elements are initialized, and borrowed as long as the vector is.
+        // SAFETY: the first `len` elements are initialized, and the slice borrows from the vector.
         unsafe { std::slice::from_raw_parts(self.first.as_ptr(), self.len) }
     }
 }
@@ -247,7 +260,7 @@ impl<T> Deref for ReservedVec<T> {
 impl<T> DerefMut for ReservedVec<T> {
     #[inline]
     fn deref_mut(&mut self) -> &mut [T] {
-        // SAFETY: the same, and the vector is borrowed mutably.
+        // SAFETY: the first `len` elements are initialized, and the slice borrows the vector exclusively.
         unsafe { std::slice::from_raw_parts_mut(self.first.as_ptr(), self.len) }
     }
 }

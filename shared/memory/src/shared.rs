@@ -1,7 +1,9 @@
-//! Files that several processes map, as words that any of them may change at any time.
+//! Memory-mapped files that are shared between processes. They are accessed as atomic 64-bit words, because
+//! another process may write to them at any time.
 //!
-//! A file must not become shorter while it is mapped: the kernel ends a process that accesses what is missing (`SIGBUS`). So
-//! these files belong to one user and are in a directory of that user, and the programs that map them only remove them.
+//! A file must not be truncated while it is mapped, since accessing the missing pages raises `SIGBUS`. The
+//! files are therefore owned by one user and kept in that user's directory, and the programs that map them
+//! only ever unlink them.
 
 use memmap2::{MmapOptions, MmapRaw};
 use std::fs::File;
@@ -11,15 +13,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Length of a word in bytes.
 pub const WORD_LEN: usize = size_of::<u64>();
 
-/// The words of a file that this process may change.
+/// A writable mapping of a shared file.
 #[derive(Debug)]
 pub struct SharedWords(MmapRaw);
 
 impl SharedWords {
-    /// Maps a whole file.
+    /// Maps a whole file for reading and writing.
     ///
     /// # Errors
-    /// The kernel refuses, or the file is empty.
+    /// `mmap` fails, or the file is empty.
     pub fn map(file: &File) -> io::Result<Self> {
         MmapOptions::new().map_raw(file).and_then(non_empty).map(Self)
     }
@@ -31,15 +33,15 @@ impl SharedWords {
     }
 }
 
-/// The words of a file that only other processes change.
+/// A read-only mapping of a file that other processes write.
 #[derive(Debug)]
 pub struct ObservedWords(MmapRaw);
 
 impl ObservedWords {
-    /// Maps a whole file to read it.
+    /// Maps a whole file read-only.
     ///
     /// # Errors
-    /// The kernel refuses, or the file is empty.
+    /// `mmap` fails, or the file is empty.
     pub fn map(file: &File) -> io::Result<Self> {
         MmapOptions::new().map_raw_read_only(file).and_then(non_empty).map(Self)
     }
@@ -50,21 +52,21 @@ impl ObservedWords {
         words(&self.0).len()
     }
 
-    /// A word, in no order with others: `fence(Acquire)` behind it gives one.
+    /// Loads a word with relaxed ordering. Follow it with `fence(Acquire)` if ordering is needed.
     ///
     /// # Panics
-    /// The file has no such word.
+    /// If `at` is out of bounds.
     #[must_use]
     #[inline]
     pub fn load(&self, at: usize) -> u64 {
-        // Only relaxed loads are allowed in memory that is mapped to be read.
+        // Relaxed loads are the only atomic operations allowed on read-only memory.
         words(&self.0)[at].load(Ordering::Relaxed)
     }
 
-    /// Appends the bytes of `count` words from `at` on.
+    /// Appends the bytes of `count` words, starting at word `at`, to `out`.
     ///
     /// # Panics
-    /// The file has no such words.
+    /// If the range is out of bounds.
     pub fn copy(&self, at: usize, count: usize, out: &mut Vec<u8>) {
         let begin = out.len();
         out.resize(begin + count * WORD_LEN, 0);
@@ -84,9 +86,10 @@ fn non_empty(map: MmapRaw) -> io::Result<MmapRaw> {
 
 #[inline]
 fn words(map: &MmapRaw) -> &[AtomicU64] {
-    // SAFETY: the mapping begins at a page and has this length for as long as `map` exists. Any bytes are an `AtomicU64`, and other
-    // processes may change them at any time, as other threads may. What is mapped to be read is only loaded, and relaxed:
-    // `ObservedWords` gives no reference away.
+    // SAFETY: the mapping is page-aligned and keeps this length for the lifetime of `map`. Every bit pattern
+    // is a valid `AtomicU64`, and concurrent writes by other processes are equivalent to writes by other
+    // threads. A read-only mapping is accessed only with relaxed loads, because `ObservedWords` never exposes
+    // the slice.
     unsafe { std::slice::from_raw_parts(map.as_ptr().cast::<AtomicU64>(), map.len() / WORD_LEN) }
 }
 

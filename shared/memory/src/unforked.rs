@@ -1,19 +1,20 @@
-//! Buffers that a forked child does not get.
+//! Buffers that are excluded from forked child processes (`MADV_DONTFORK`).
 
 use super::advise;
 use rustix::mm::Advice;
 use std::ops::{Deref, DerefMut};
 
-/// Smaller buffers are not worth a mapping of their own.
+/// Smaller buffers are not excluded, because they are not worth a separate kernel mapping.
 const MIN_BYTES: usize = 256 << 10;
 
-/// A buffer that is left out when the process forks, as it does for a snapshot. The fork is then shorter, and the first write to each
-/// page after it needs no copy. A child that accesses the buffer is killed, so it must be no part of an engine's state.
+/// A buffer that is not inherited when the process forks, as it does to write a snapshot. This shortens the
+/// fork and avoids copy-on-write faults afterwards. A child that accesses the buffer crashes, so the buffer
+/// must not be part of an engine's state.
 #[derive(Debug)]
 pub struct Unforked<T>(Box<[T]>);
 
 impl<T> Unforked<T> {
-    /// Takes over a buffer.
+    /// Takes ownership of `buffer` and excludes it from future forks.
     #[must_use]
     pub fn new(buffer: Vec<T>) -> Self {
         let made = Self(buffer.into_boxed_slice());
@@ -29,7 +30,7 @@ impl<T> Unforked<T> {
 }
 
 impl<T> Drop for Unforked<T> {
-    /// The allocator may use these pages for something that a child needs.
+    /// Makes the pages inheritable again, since the allocator may reuse them for data that a child needs.
     fn drop(&mut self) {
         self.advise(Advice::LinuxDoFork);
     }
@@ -61,7 +62,7 @@ impl<T> DerefMut for Unforked<T> {
 mod tests {
     use super::*;
 
-    /// Whether the kernel has marked the mapping of this address as not to be copied.
+    /// Whether the mapping that contains `address` is flagged "do not copy on fork".
     fn is_left_out(address: usize) -> bool {
         let mut is_inside = false;
         for line in std::fs::read_to_string("/proc/self/smaps").unwrap().lines() {

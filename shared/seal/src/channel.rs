@@ -1,10 +1,9 @@
-//! An encrypted and authenticated connection between two nodes that share the cluster's key.
+//! An encrypted and authenticated connection between two nodes that share the cluster key.
 //!
-//! The protocol is Noise's `NNpsk0` ([specification](https://noiseprotocol.org/noise.html)): the initiator
-//! sends a handshake request, the responder a reply, and then each side sends *records* of at most
-//! [`MAX_RECORD_LEN`] bytes, each behind a header with its length. Both sides use ephemeral keys, so messages
-//! of another connection are worthless in this one, and recorded traffic stays secret if the cluster's key
-//! leaks later.
+//! The protocol is Noise `NNpsk0` ([specification](https://noiseprotocol.org/noise.html)). The initiator
+//! sends a handshake request and the responder replies. Each side then sends length-prefixed *records* of at
+//! most [`MAX_RECORD_LEN`] bytes. Both sides use ephemeral keys, so records cannot be replayed in another
+//! connection, and recorded traffic stays secret even if the cluster key leaks later.
 
 use crate::Key;
 use snow::params::NoiseParams;
@@ -17,8 +16,8 @@ use std::io;
 const PATTERN: &str = "Noise_NNpsk0_25519_AESGCM_SHA256";
 /// Context for deriving the channels' key from the cluster's key. Datagrams use another one.
 const CONTEXT: &str = "Lockstep 2026-12-23 network.key connections";
-/// First bytes of a handshake request. They tell nodes with a key from nodes without: read as the length of
-/// an unencrypted message, they exceed every allowed one.
+/// The first bytes of a handshake request, which distinguish an encrypting peer from a plaintext one. Read as
+/// the length prefix of a plaintext message, they exceed every allowed length.
 pub const HANDSHAKE_MAGIC: [u8; 4] = *b"LSk1";
 /// Length of an ephemeral key and its authentication tag, in bytes.
 const HANDSHAKE_LEN: usize = 48;
@@ -33,7 +32,8 @@ const MAX_RECORD_LEN: usize = u16::MAX as usize;
 /// Length of the authentication tag in each record, in bytes.
 const TAG_LEN: usize = 16;
 
-/// The service that a channel is for. A handshake for one service is refused by another.
+/// The service that a channel is for. It is bound into the handshake, so one service rejects a handshake
+/// meant for another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChannelPurpose {
     /// Raft messages among supervisors.
@@ -51,7 +51,7 @@ impl ChannelPurpose {
     }
 }
 
-/// Why a connection was refused or ended.
+/// Why a connection was rejected or aborted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChannelError {
     /// The peer does not encrypt.
@@ -59,7 +59,7 @@ pub enum ChannelError {
         "it does not encrypt: a node without network.key in its configuration, or no node of this cluster"
     )]
     Unencrypted,
-    /// The peer has another key, or a third party is between the nodes.
+    /// The peer has a different key, or there is a man in the middle.
     #[error(
         "it does not have this cluster's key: a node with another network.key, or no node of this cluster"
     )]
@@ -69,13 +69,13 @@ pub enum ChannelError {
         "it encrypts, and this node's configuration has no network.key: a node with another configuration, or no node of this cluster"
     )]
     NoLocalKey,
-    /// A record was changed, or is not the next one of the peer.
+    /// A record was modified, dropped, replayed or reordered.
     #[error("a record was changed, left out or repeated in transit")]
     Tampered,
 }
 
 impl ChannelError {
-    /// Finds this error inside of a connection's I/O error.
+    /// Extracts the `ChannelError` that an I/O error wraps, if any.
     #[must_use]
     pub fn from_io(error: &io::Error) -> Option<Self> {
         error.get_ref()?.downcast_ref().copied()
@@ -159,7 +159,7 @@ impl SecureChannel {
             let at = sealed.len();
             sealed.resize(at + usize::from(length), 0);
             let written = self.0.write_message(piece, &mut sealed[at..]);
-            // It can only fail after more records than a u64 counts.
+            // Encryption fails only when the 64-bit nonce counter is exhausted.
             assert_eq!(written, Ok(usize::from(length)), "a record can be encrypted");
         }
     }
@@ -171,7 +171,7 @@ impl SecureChannel {
     pub fn decrypt(&mut self, record: &[u8], bytes: &mut Vec<u8>) -> Result<(), ChannelError> {
         let at = bytes.len();
         let length = record.len().checked_sub(TAG_LEN).ok_or(ChannelError::Tampered)?;
-        // Includes the tag, so that the record is decrypted in place instead of being copied once more.
+        // Include space for the tag, which lets the record be decrypted in place without an extra copy.
         bytes.resize(at + record.len(), 0);
         let opened = self.0.read_message(record, &mut bytes[at..]);
         let right = opened == Ok(length);

@@ -1,7 +1,8 @@
-//! AES-256-GCM for the datagrams of one sender. For a full datagram it takes a fraction of the time of BLAKE3, which is fast only for
-//! inputs of many kilobytes.
+//! AES-256-GCM for one sender's datagrams. On a full-size datagram it takes a fraction of the time of BLAKE3,
+//! which is fast only on inputs of many kilobytes.
 //!
-//! A key must never be used twice with one nonce. So each sender has a key of its own, and the nonce has its strictly increasing time.
+//! GCM must never reuse a nonce with the same key. Each sender therefore derives its own key, and the nonce
+//! contains the sender's strictly increasing timestamp.
 
 use crate::Key;
 use crate::datagram::{FIELDS_LEN, SenderId, TAG_LEN};
@@ -22,19 +23,21 @@ impl SenderCipher {
         Self(LessSafeKey::new(UnboundKey::new(&AES_256_GCM, key.as_bytes()).expect("a hash has 256 bits")))
     }
 
-    /// Encrypts a datagram, and returns the tag over it and the fields of its seal.
+    /// Encrypts a datagram in place. The returned tag authenticates both the datagram and `fields`.
     pub(crate) fn encrypt(&self, datagram: &mut [u8], fields: &[u8; FIELDS_LEN]) -> Tag {
         let tag = self.0.seal_in_place_separate_tag(nonce(fields), Aad::from(fields), datagram);
         tag.expect("a datagram is far shorter than the cipher's limit")
     }
 
-    /// Decrypts a datagram, and returns whether it is authentic. If not, its bytes are of no use.
+    /// Decrypts a datagram in place and returns whether it is authentic. On failure, the buffer's contents
+    /// are destroyed.
     pub(crate) fn decrypt(&self, datagram: &mut [u8], fields: &[u8; FIELDS_LEN], tag: [u8; TAG_LEN]) -> bool {
         self.0.open_in_place_separate_tag(nonce(fields), Aad::from(fields), tag.into(), datagram, 0..).is_ok()
     }
 }
 
-/// The fields end with the time.
+/// Uses the last bytes of the seal's fields as the nonce. They include the timestamp, which makes the nonce
+/// unique per sender.
 fn nonce(fields: &[u8; FIELDS_LEN]) -> Nonce {
     Nonce::assume_unique_for_key(std::array::from_fn(|at| fields[FIELDS_LEN - NONCE_LEN + at]))
 }

@@ -1,8 +1,9 @@
-//! Seals of datagrams: sender, destination port, time, and an authentication tag over all of them and the
-//! contents.
+//! Authenticates the datagrams between nodes. Each datagram gets a trailer, called its *seal*, with the
+//! sender id, the destination port, a timestamp, and an authentication tag over those fields and the payload.
 //!
-//! Datagrams need no handshake: a node that joins a group understands the next one. Replays (of a dead node's
-//! heartbeat, say) are detected by the time and by a window of recent datagrams.
+//! A receiver accepts a datagram only if it comes from a holder of the cluster key, and at most once. There
+//! is no handshake, so a node that joins a multicast group can verify the very next datagram. Replays, such
+//! as a dead node's heartbeat, are detected by the timestamp and by a per-sender window of recent datagrams.
 
 use crate::Key;
 use crate::cipher::SenderCipher;
@@ -10,20 +11,22 @@ use std::collections::{BTreeMap, VecDeque};
 use wire::Nanos;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// Length of a seal, in bytes.
+/// The length of the authentication trailer (the seal), in bytes.
 pub const SEAL_LEN: usize = FIELDS_LEN + TAG_LEN;
 pub(crate) const FIELDS_LEN: usize = size_of::<SealFields>();
-/// Length of the authentication tag in bytes: a truncated keyed BLAKE3 hash, or that of the cipher.
+/// The length of the authentication tag in bytes. The tag is either a truncated keyed BLAKE3 hash or the
+/// AES-GCM tag.
 pub(crate) const TAG_LEN: usize = 16;
-/// Set in the time of a seal if the datagram is encrypted.
+/// The bit in a seal's timestamp that marks the datagram as encrypted.
 const ENCRYPTED: u64 = 1 << 63;
-/// The most that a datagram's time may differ from the receiver's clock. Received datagrams are remembered
-/// for so long, and the hosts' clocks may differ by so much.
+/// The maximum difference between a datagram's timestamp and the receiver's clock. This is both the tolerated
+/// clock skew between hosts and the time for which replay state is kept.
 pub const MAX_CLOCK_DIFFERENCE: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// Size of the replay window: a datagram that more than this many others have overtaken is refused.
+/// The number of timestamps remembered per sender. A datagram that is reordered beyond this window is
+/// rejected.
 const REPLAY_WINDOW_LEN: usize = 64;
-/// If the clock is set back by more than this, the sealer takes a new sender id, since receivers already know
-/// later times of the old one.
+/// If the clock steps back by more than this, the sealer switches to a new sender id, because receivers have
+/// already seen later timestamps from the old one.
 const CLOCK_RESET_THRESHOLD: Nanos = Nanos::SECOND;
 
 /// The fields of a seal that the tag covers together with the datagram.
@@ -31,7 +34,8 @@ const CLOCK_RESET_THRESHOLD: Nanos = Nanos::SECOND;
 #[repr(C, packed)]
 struct SealFields {
     sender: SenderId,
-    /// The destination port. Groups and nodes have different ports, so a datagram is valid at no other place.
+    /// The destination port. Groups and nodes use different ports, so this prevents replaying the datagram to
+    /// another destination.
     port: u16,
     /// The sender's clock, strictly increasing for each sender id.
     sent_at: Nanos,
@@ -83,18 +87,19 @@ pub struct DatagramSealer {
     sender: SenderId,
     last: Nanos,
     sealed: Vec<u8>,
-    /// That of the present sender id, if datagrams are encrypted.
+    /// The cipher for the current sender id, or `None` if datagrams are only authenticated.
     cipher: Option<SenderCipher>,
 }
 
 impl DatagramSealer {
-    /// A sealer with a buffer of `room` bytes.
+    /// Creates a sealer with an output buffer of `room` bytes.
     #[must_use]
     pub fn new(key: Key, sender: SenderId, room: usize) -> Self {
         Self { key, sender, last: Nanos(0), sealed: Vec::with_capacity(room), cipher: None }
     }
 
-    /// Encrypts from now on, which is faster for long datagrams. Only [`DatagramVerifier::open`] accepts them, and no earlier release.
+    /// Switches from keyed BLAKE3 to AES-GCM encryption, which is faster for long datagrams. Receivers must
+    /// then use [`DatagramVerifier::open`]. Releases that predate encryption reject these datagrams.
     pub fn use_cipher(&mut self) {
         self.cipher.get_or_insert_with(|| SenderCipher::new(&self.key, self.sender));
     }
@@ -129,18 +134,18 @@ impl DatagramSealer {
     }
 }
 
-/// Why a datagram was refused.
+/// Why a datagram was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DatagramError {
-    /// It has no seal, or one of another key.
+    /// The authentication tag is missing or does not verify with the cluster key.
     #[error(
         "it has no seal of this cluster's key: the sender has another network.key, or is not a node of this cluster"
     )]
     NotAuthentic,
-    /// It was sent to another port.
+    /// The datagram was sealed for another port.
     #[error("it was sent to port {0}, and replayed here")]
     WrongPort(u16),
-    /// Its time is too far from this host's clock.
+    /// The datagram's timestamp is too far from this host's clock.
     #[error(
         "it was sent {} s {} by this host's clock: the hosts' clocks differ, this process was suspended, or the datagram is replayed",
         .difference.0 / Nanos::SECOND.0, if *.is_ahead { "from now" } else { "ago" }
@@ -148,16 +153,16 @@ pub enum DatagramError {
     OutsideTimeLimit {
         /// The difference.
         difference: Nanos,
-        /// Whether its time lies in the future.
+        /// Whether the timestamp is in the future.
         is_ahead: bool,
     },
-    /// It was received before, or may have been: too many others have overtaken it, or it was sent before
-    /// this receiver started.
+    /// The datagram is a duplicate, or a duplicate cannot be ruled out because it is older than the replay
+    /// window or than this receiver.
     #[error("it was received before")]
     Replayed,
 }
 
-/// The times of the latest datagrams of one sender, ascending.
+/// The timestamps of one sender's most recent datagrams, in ascending order.
 #[derive(Debug)]
 struct ReplayWindow(VecDeque<Nanos>);
 
@@ -171,7 +176,7 @@ impl ReplayWindow {
     fn is_new(&mut self, sent_at: Nanos) -> bool {
         let Err(place) = self.0.binary_search(&sent_at) else { return false };
         if place == 0 && self.0.len() == REPLAY_WINDOW_LEN {
-            // The window no longer shows whether it was received before.
+            // The datagram is older than the whole window, so it could be a replay.
             return false;
         }
         self.0.insert(place, sent_at);
@@ -187,19 +192,20 @@ impl ReplayWindow {
 pub struct DatagramVerifier {
     key: Key,
     port: u16,
-    /// Start of the receiver: earlier datagrams are refused, since it does not know which of them were
-    /// received.
+    /// When this receiver started. Earlier datagrams are rejected, because a previous process may already
+    /// have received them.
     started_at: Nanos,
-    /// Senders of the last [`MAX_CLOCK_DIFFERENCE`]. Older datagrams are refused by their time.
+    /// The replay window of each sender seen within [`MAX_CLOCK_DIFFERENCE`]. Other senders can be evicted,
+    /// since their old datagrams fail the timestamp check.
     senders: BTreeMap<SenderId, ReplayWindow>,
-    /// The ciphers of those that encrypt.
+    /// The cached cipher of each sender that encrypts.
     ciphers: BTreeMap<SenderId, SenderCipher>,
-    /// The first datagram of such a sender, while the keys are tried.
+    /// A scratch copy of a new sender's ciphertext, kept while each accepted key is tried.
     undecrypted: Vec<u8>,
 }
 
 impl DatagramVerifier {
-    /// A verifier for this key and port. Datagrams sent before `now` are refused.
+    /// Creates a verifier for this key and port. It rejects datagrams sent before `now`.
     #[must_use]
     pub fn new(key: Key, port: u16, now: Nanos) -> Self {
         Self {
@@ -212,10 +218,10 @@ impl DatagramVerifier {
         }
     }
 
-    /// Verifies a datagram, decrypts it in its place if it is encrypted, and returns its contents.
+    /// Verifies a datagram, decrypts it in place if it is encrypted, and returns its payload.
     ///
     /// # Errors
-    /// The datagram is refused.
+    /// The datagram is rejected.
     pub fn open<'a>(&mut self, now: Nanos, sealed: &'a mut [u8]) -> Result<&'a [u8], DatagramError> {
         let seal = sealed.last_chunk::<SEAL_LEN>().ok_or(DatagramError::NotAuthentic)?;
         let [field_bytes, tag]: [[u8; FIELDS_LEN]; 2] = zerocopy::transmute!(*seal);
@@ -230,7 +236,7 @@ impl DatagramVerifier {
             Some(cipher) if cipher.decrypt(datagram, &field_bytes, tag) => None,
             Some(_) => return Err(DatagramError::NotAuthentic),
             None => {
-                // A failed attempt destroys the bytes.
+                // A failed decryption destroys the buffer, so keep a copy for trying the next key.
                 self.undecrypted.clear();
                 self.undecrypted.extend_from_slice(datagram);
                 let mut ciphers = self.key.accepted().map(|key| SenderCipher::new(&key, sender));
@@ -242,20 +248,21 @@ impl DatagramVerifier {
             }
         };
         self.admit(now, SealFields { sent_at: Nanos(sent_at.0 & !ENCRYPTED), ..fields })?;
-        // Only now, so that forged senders take no memory.
+        // Cache the cipher only after all checks have passed, so that forged sender ids cannot consume
+        // memory.
         if let Some(cipher) = new {
             self.ciphers.insert(sender, cipher);
         }
         Ok(datagram)
     }
 
-    /// Verifies a datagram that is not encrypted, and returns its contents.
+    /// Verifies an unencrypted datagram and returns its payload.
     ///
     /// # Errors
-    /// The datagram is refused.
+    /// The datagram is rejected.
     pub fn verify<'a>(&mut self, now: Nanos, sealed: &'a [u8]) -> Result<&'a [u8], DatagramError> {
         let (authenticated, tag) = sealed.split_last_chunk::<TAG_LEN>().ok_or(DatagramError::NotAuthentic)?;
-        // Compares all bytes, so that the time taken reveals nothing.
+        // Compare the tags in constant time, to avoid a timing side channel.
         let is_authentic = self.key.accepted().any(|key| {
             authentication_tag(&key, authenticated)
                 .iter()
@@ -271,7 +278,7 @@ impl DatagramVerifier {
         self.admit(now, fields).map(|()| datagram)
     }
 
-    /// Checks that an authentic datagram is meant for this port and time, and new.
+    /// Checks an authenticated datagram's port and timestamp, and that it is not a replay.
     fn admit(
         &mut self,
         now: Nanos,
@@ -284,7 +291,8 @@ impl DatagramVerifier {
         if difference > MAX_CLOCK_DIFFERENCE {
             return Err(DatagramError::OutsideTimeLimit { difference, is_ahead: sent_at > now });
         }
-        // The clock was ahead at the start and has been corrected.
+        // If the clock was ahead at startup and has since been corrected, move the start time back. Otherwise
+        // current datagrams would be rejected as predating this receiver.
         self.started_at = self.started_at.min(now);
         if sent_at < self.started_at {
             return Err(DatagramError::Replayed);

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::net::SocketAddr;
 
-/// The secret that all nodes of a cluster share. While it is being replaced, a node accepts a second one too.
+/// The secret that all nodes of a cluster share. During key rotation, it also holds a second key that is
+/// accepted from peers.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Key {
     own: [u8; 32],
@@ -17,7 +18,8 @@ impl Key {
         Self { own: bytes, also_accepted: None }
     }
 
-    /// Parses a key of 64 hexadecimal digits, which another one may follow that is only accepted.
+    /// Parses a key of 64 hexadecimal digits, optionally followed by a second key that is accepted but not
+    /// used for sending.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         match text.split_whitespace().map(wire::hexadecimal).collect::<Option<Vec<_>>>()?[..] {
@@ -32,7 +34,7 @@ impl Key {
         [Some(self.own), self.also_accepted].into_iter().flatten().map(Self::new)
     }
 
-    /// A number by which holders of the key find each other. It tells nothing of the key.
+    /// A one-way hash of the key, by which processes with the same key find each other without revealing it.
     #[must_use]
     pub fn fingerprint(&self) -> u64 {
         let hash = blake3::derive_key("Lockstep 2026-12-24 fingerprint of a cluster's key", &self.own);
@@ -50,10 +52,10 @@ impl fmt::Debug for Key {
     }
 }
 
-/// A node to connect to over TCP, and the cluster's key if it has one.
+/// A node's TCP address, and the cluster key if one is configured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Peer {
-    /// The address that it listens at.
+    /// The address at which the node listens.
     pub address: SocketAddr,
     /// The cluster's key.
     pub key: Option<Key>,

@@ -1,18 +1,19 @@
-//! Authentication with the cluster's key: a node accepts messages only from holders of the key.
+//! Authentication between nodes: a node accepts messages only from holders of the cluster key.
 //!
-//! - [`DatagramSealer`] appends a seal to each datagram and [`DatagramVerifier`] verifies it. Datagrams are authenticated. Only
-//!   some are encrypted, because that is faster (`cipher`).
-//! - [`SecureChannel`] encrypts a TCP connection after a handshake in which both sides prove that they have the
-//!   key.
-//! - A [`Peer`] is a node to connect to; [`names`] lets its address follow the name of its host.
+//! - [`DatagramSealer`] appends an authentication trailer, the *seal*, to each datagram, and
+//!   [`DatagramVerifier`] verifies it. All datagrams are authenticated. Some are also encrypted, because
+//!   AES-GCM is faster than hashing them (see `cipher`).
+//! - [`SecureChannel`] encrypts a TCP connection after a handshake in which both sides prove that they have
+//!   the key.
+//! - A [`Peer`] is a node to connect to. [`names`] lets its address track DNS changes.
 //!
 //! Invariants:
 //!
-//! - There is no I/O here: the caller sends and receives the bytes.
-//! - A datagram counts once, at the port that it was sent to, and within [`MAX_CLOCK_DIFFERENCE`] of the time at which it
-//!   was sent.
-//! - Records of a channel arrive in order and unchanged, or the channel ends with an error.
-//! - Contents that fail verification are never interpreted.
+//! - This crate does no I/O: the caller sends and receives the bytes.
+//! - A datagram is accepted at most once, only at the port that it was sent to, and only within
+//!   [`MAX_CLOCK_DIFFERENCE`] of its send time.
+//! - A channel delivers records in order and unmodified, or fails with an error.
+//! - A payload that fails verification is never interpreted.
 //! - A key is never printed.
 
 #![forbid(unsafe_code)]

@@ -1,16 +1,18 @@
-//! Aliases for the names of hosts, whose addresses can be unknown or change.
+//! Stable placeholder addresses (aliases) for host names, whose real addresses may be unknown or may change.
 //!
-//! Protocol cores keep plain socket addresses. For a host with a name they get an alias, an address in 0.1.0.0/16 that no network uses,
-//! and whatever sends or connects calls [`resolve`]. Another part of the process looks the names up.
+//! The protocol state machines store plain socket addresses. For a named host they get an alias in
+//! 0.1.0.0/16, a range that no network uses. Code that sends or connects translates the alias with
+//! [`resolve`]. The DNS lookups themselves happen elsewhere in the process.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// The first two bytes of an alias. The others are its index.
+/// The first two bytes of an alias. The last two are the name's index.
 const PREFIX: [u8; 2] = [0, 1];
-/// More than the hosts that the nodes of a cluster can have. Further names share the last alias, which has no address.
+/// The size of the address table, which exceeds the number of hosts that a cluster can have. Aliases of
+/// further names never resolve.
 const MAX_NAMES: usize = 2_048;
 
 static NAMES: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -41,13 +43,14 @@ pub fn name_of(address: impl Into<IpAddr>) -> Option<String> {
     NAMES.lock().unwrap_or_else(PoisonError::into_inner).get(index).cloned()
 }
 
-/// Sets the address of an alias. Returns the one before.
+/// Sets the address that an alias resolves to, and returns the previous one.
 pub fn set_address(alias: Ipv4Addr, address: Ipv4Addr) -> Option<Ipv4Addr> {
     let before = ADDRESSES.get(index(alias.into())?)?.swap(address.into(), Ordering::Relaxed);
     (before != 0).then(|| before.into())
 }
 
-/// The present address of an alias, if it has one; any other address as it is.
+/// Translates an alias to its current address, or returns `None` if its name is unresolved. Other addresses
+/// are returned unchanged.
 #[inline]
 #[must_use]
 pub fn resolve(address: SocketAddr) -> Option<SocketAddr> {
@@ -56,16 +59,16 @@ pub fn resolve(address: SocketAddr) -> Option<SocketAddr> {
     (found != 0).then(|| (Ipv4Addr::from(found), address.port()).into())
 }
 
-/// Like [`resolve`], for a connection.
+/// Like [`resolve`], but returns an I/O error, for use when connecting.
 ///
 /// # Errors
-/// The name has no address.
+/// The name is unresolved.
 pub fn resolve_to_connect(address: SocketAddr) -> io::Result<SocketAddr> {
     resolve(address)
         .ok_or_else(|| io::Error::new(io::ErrorKind::HostUnreachable, "its name cannot be resolved"))
 }
 
-/// An address for people: an alias is shown as its name.
+/// Formats an address for display, showing an alias as its host name.
 #[must_use]
 pub fn display(address: SocketAddr) -> String {
     name_of(address.ip()).map_or_else(|| address.to_string(), |name| format!("{name}:{}", address.port()))

@@ -16,7 +16,7 @@ pub enum CredentialsError {
     Refused {
         /// The file.
         path: PathBuf,
-        /// The line, from 1.
+        /// The line number, starting at 1.
         line: usize,
         /// The reason.
         reason: String,

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
-/// Adds a metric with the first expiry in these files. They are read at each scrape, since they may be replaced.
+/// Registers a metric for the earliest certificate expiry in `files`. The files are read at each scrape,
+/// since they may be replaced.
 pub fn report_expiry(metrics: &Metrics, files: impl IntoIterator<Item = PathBuf>) {
     let files: Vec<_> = files.into_iter().collect();
     metrics.add_computed(

@@ -1,5 +1,5 @@
-//! Files of secrets: reading one into memory that is overwritten when dropped, writing one, and noticing that an operator has
-//! replaced some while the node runs.
+//! Reads secret files into memory that is zeroed on drop, writes them with owner-only permissions, and
+//! detects when an operator replaces them at run time.
 
 use anyhow::Context;
 use signal_hook::consts::SIGHUP;
@@ -14,13 +14,13 @@ use zeroize::Zeroizing;
 
 /// Permission bits of users that are neither the owner nor in the group.
 const OTHERS: u32 = 0o007;
-/// Some editors write it before a text. It is not part of the secret.
+/// Some editors put this character at the start of a file. It is not part of the secret.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// Why a file of secrets was refused.
+/// Why a secret file was rejected.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretsError {
-    /// It cannot be read.
+    /// The file cannot be read.
     #[error("cannot read {}: {source}", path.display())]
     Unreadable {
         /// The file.
@@ -28,13 +28,13 @@ pub enum SecretsError {
         /// The system's error.
         source: io::Error,
     },
-    /// Other users of the host may read or change it.
+    /// Other users of the host can read or modify the file.
     #[error("{}: every user of this host may read or change it: `chmod o= {}`", path.display(), path.display())]
     Exposed {
         /// The file.
         path: PathBuf,
     },
-    /// It is not UTF-8 text.
+    /// The file is not valid UTF-8.
     #[error("{}: this is not text in UTF-8; save it as UTF-8", path.display())]
     Encoding {
         /// The file.
@@ -42,10 +42,10 @@ pub enum SecretsError {
     },
 }
 
-/// Reads a file of secrets, without a byte order mark.
+/// Reads a secret file and strips any byte order mark.
 ///
 /// # Errors
-/// The file cannot be read, or other users may read it.
+/// The file is unreadable, not UTF-8, or accessible to other users.
 pub fn read(path: &Path) -> Result<Zeroizing<String>, SecretsError> {
     let read = || -> io::Result<Option<Zeroizing<String>>> {
         let mut file = File::open(path)?;
@@ -71,10 +71,10 @@ pub fn read(path: &Path) -> Result<Zeroizing<String>, SecretsError> {
     }
 }
 
-/// Writes a file that only its owner can read. The permissions are set before the text is written.
+/// Writes a file that only its owner can read. The permissions are set before the secret is written.
 ///
 /// # Errors
-/// The system refuses a call.
+/// The file cannot be written, or its permissions cannot be set.
 pub fn write(path: &Path, text: &str) -> io::Result<()> {
     fs::write(path, "")?;
     fs::set_permissions(path, Permissions::from_mode(0o600))?;
@@ -131,7 +131,8 @@ impl WatchedFiles {
     /// Whether the files should be read again.
     #[must_use]
     pub fn have_changed(&mut self) -> bool {
-        // Taken before the caller reads the files, so a write in between is found at the next check.
+        // Record the versions before the caller rereads the files, so that a write in between is detected at
+        // the next check.
         let versions = self.read_versions();
         let requested = self.reload_requested.swap(false, Ordering::AcqRel);
         let changed = requested || versions != self.versions;

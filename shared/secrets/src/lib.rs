@@ -1,10 +1,10 @@
-//! Files that only one node may read: passwords, tokens, private keys, and the TLS configuration made from
-//! keys and certificates; and the operators' public keys.
+//! Loads a node's secret files (passwords, tokens and private keys), builds TLS configurations from keys and
+//! certificates, and tracks the operators' public keys.
 //!
 //! Invariants:
 //!
-//! - A file of secrets is refused if other users of the host may read or change it.
-//! - Files are read again when they change. A new version that cannot be used changes nothing.
+//! - A secret file is rejected if other users of the host can read or modify it.
+//! - Files are reloaded when they change. If the new version is invalid, the previous one stays in effect.
 
 #![forbid(unsafe_code)]
 

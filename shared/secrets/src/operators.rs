@@ -1,4 +1,4 @@
-//! The operators of the configuration file as it is now.
+//! Hot reloading of the operators in the configuration file.
 
 use crate::files::{CHECK_INTERVAL, WatchedFiles};
 use anyhow::{Context, ensure};
@@ -12,7 +12,8 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 pub struct LiveOperators(Arc<Mutex<Arc<Operators>>>);
 
 impl LiveOperators {
-    /// Begins with those of this configuration. A thread watches its file until the last clone is dropped.
+    /// Starts with the operators in `configuration`. A background thread watches its file until the last
+    /// clone is dropped.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -26,7 +27,8 @@ impl LiveOperators {
             loop {
                 std::thread::park_timeout(CHECK_INTERVAL);
                 let Some(operators) = Weak::upgrade(&shared).map(Self) else { return };
-                // The first half of a file that is being written may be valid, and lack `two`.
+                // Reload only once the file has been stable for a whole interval. A half-written file could
+                // be valid but lack `operators.two`, which would disable two-operator approval.
                 let is_changed = changes.have_changed();
                 if std::mem::replace(&mut was_changed, is_changed)
                     && !is_changed
@@ -43,7 +45,7 @@ impl LiveOperators {
         Ok(operators)
     }
 
-    /// The present operators.
+    /// The most recently loaded operators.
     #[must_use]
     pub fn current(&self) -> Arc<Operators> {
         Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))

@@ -42,16 +42,16 @@ impl TlsIdentity {
         Ok(identity)
     }
 
-    /// Reads the files once.
+    /// Reads the files once, without watching them.
     ///
     /// # Errors
-    /// They cannot be used.
+    /// A file is unreadable or invalid.
     pub fn read(files: &Tls) -> anyhow::Result<Self> {
         Ok(Self(Arc::new(RwLock::new(server_config(files)?))))
     }
 
-    /// Reads the files again. The present configuration stays if they cannot be used, for example while an
-    /// operator has replaced only one of two.
+    /// Reloads the files. If they are invalid, for example because an operator has replaced the certificate
+    /// but not yet the key, the current configuration stays in effect.
     pub fn reload(&self, files: &Tls) {
         match server_config(files) {
             Ok(config) => {
@@ -69,10 +69,10 @@ impl TlsIdentity {
     }
 }
 
-/// The TLS configuration of a server. It asks clients for certificates if `client_ca` names authorities.
+/// Builds a server's TLS configuration. The server requests client certificates if `client_ca` is set.
 ///
 /// # Errors
-/// A file that cannot be used, by name.
+/// A file is unreadable or invalid. The error names the file.
 pub fn server_config(files: &Tls) -> anyhow::Result<Arc<ServerConfig>> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder =
@@ -96,11 +96,11 @@ pub fn server_config(files: &Tls) -> anyhow::Result<Arc<ServerConfig>> {
     Ok(Arc::new(config))
 }
 
-/// The TLS configuration of a client that trusts the authorities in this file. `own` is its certificate and
-/// private key, if it presents one.
+/// Builds the TLS configuration of a client that trusts the authorities in the file `authority`. `own` holds
+/// the paths of its certificate and private key, if it presents one.
 ///
 /// # Errors
-/// A file that cannot be used, by name.
+/// A file is unreadable or invalid. The error names the file.
 pub fn client_config(authority: &Path, own: Option<(&Path, &Path)>) -> anyhow::Result<Arc<ClientConfig>> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
@@ -126,10 +126,10 @@ pub(crate) fn certificates(file: &Path) -> anyhow::Result<Vec<CertificateDer<'st
     Ok(chain)
 }
 
-/// The certificate authorities of a PEM file.
+/// Loads the certificate authorities in a PEM file.
 ///
 /// # Errors
-/// The file cannot be read, or holds a certificate that is no authority.
+/// The file is unreadable, or contains a certificate that is not a valid trust anchor.
 fn roots(file: &Path) -> anyhow::Result<RootCertStore> {
     let mut roots = RootCertStore::empty();
     for authority in certificates(file)? {
@@ -138,10 +138,10 @@ fn roots(file: &Path) -> anyhow::Result<RootCertStore> {
     Ok(roots)
 }
 
-/// The private key of a PEM file, which other users of the host must not be able to read.
+/// Loads the private key in a PEM file.
 ///
 /// # Errors
-/// The file can be read by others or not at all, or holds no private key.
+/// The file is unreadable, is accessible to other users, or contains no private key.
 fn key(file: &Path) -> anyhow::Result<PrivateKeyDer<'static>> {
     let text = read(file)?;
     PrivateKeyDer::from_pem_slice(text.as_bytes())

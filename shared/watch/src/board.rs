@@ -1,6 +1,6 @@
-//! The status of every node of a cluster, as its nodes report it.
+//! Collects the status reports of all nodes in a cluster.
 //!
-//! [`table`](StatusBoard::table) shows it to people, [`document`](StatusBoard::document) to programs.
+//! [`table`](StatusBoard::table) renders them as text, and [`document`](StatusBoard::document) as JSON.
 //! [`Settling`] waits until the cluster has caught up.
 
 mod behind;
@@ -27,33 +27,35 @@ use wire::{Nanos, NodeId, Position, Rules};
 
 /// A node is shown as silent if no status of it has arrived for this long.
 const SILENCE_TIMEOUT: Nanos = Nanos::SECOND;
-/// Two processes that run as one node are shown for this long after they last reported in turns.
+/// How long the warning about a duplicate node stays visible after reports from its two processes last
+/// alternated.
 const DUPLICATE_SHOWN_FOR: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// A log that is ahead by less, in seconds, is not worth a reset: its time stands still until the clocks have caught up.
+/// How many seconds the log's time must be ahead of the clocks to count as a problem. A smaller lead is not
+/// worth a reset, since the log's time simply pauses until the clocks catch up.
 const MAX_LOG_AHEAD_S: u64 = 5;
-/// The most peers of another protocol version that are shown.
+/// The maximum number of peers that are listed as using an incompatible protocol version.
 const MAX_INCOMPATIBLE_PEERS: usize = 64;
 
-/// Identifies a node's process. The process id alone does not: containers on different hosts have the same
-/// ones.
+/// Identifies a node's process by process id and source address. The id alone is not unique, since containers
+/// on different hosts often have the same PID.
 type Source = (u32, SocketAddr);
 
-/// The last status of a node, and what the earlier ones have shown.
+/// A node's latest status, and state derived from its earlier ones.
 struct NodeState {
     status: Status,
     heard_at: Nanos,
     /// When the first status of this process arrived.
     first_heard_at: Nanos,
-    /// The number of statuses of the node that have arrived.
+    /// The number of status reports received from the node.
     count: u64,
     source: Source,
-    /// The process that reported as this node before the present one.
+    /// The process that reported as this node before the current one.
     former: Option<Source>,
-    /// When two processes reported in turns as this node, and their addresses.
+    /// When reports from two processes last alternated under this node's id, and the two addresses.
     duplicate: Option<(Nanos, [SocketAddr; 2])>,
     /// Position and time of a status about a second earlier, for the rate.
     rate_since: (u64, Nanos),
-    /// Positions a second.
+    /// The node's progress, in log positions per second.
     rate: u64,
     reports: RecentReports,
 }
@@ -63,7 +65,8 @@ pub struct StatusBoard {
     configuration: Configuration,
     socket: DatagramSocket,
     nodes: BTreeMap<NodeId, NodeState>,
-    /// The last supplement of each node. One of another process than the status is out of date.
+    /// The latest supplement of each node. It is stale if its process id differs from that of the latest
+    /// status.
     supplements: BTreeMap<NodeId, Supplement>,
     comparison: DigestComparison,
     mismatch: Option<DigestMismatch>,
@@ -73,8 +76,8 @@ pub struct StatusBoard {
 }
 
 impl StatusBoard {
-    /// Joins the status group of a cluster, on the interface of this address or on the one that the
-    /// configuration suggests.
+    /// Joins the cluster's status group on `interface`, or by default on the interface derived from the
+    /// configuration.
     pub fn open(configuration: &Configuration, interface: Option<Ipv4Addr>) -> anyhow::Result<Self> {
         let socket =
             DatagramSocket::join(configuration.streams.status, &configuration.console_options(interface))
@@ -91,18 +94,18 @@ impl StatusBoard {
         })
     }
 
-    /// Becomes readable when a status has arrived.
+    /// A file descriptor that becomes readable when a status arrives.
     #[must_use]
     pub fn descriptor(&self) -> RawFd {
         self.socket.as_raw_fd()
     }
 
-    /// Reads what has arrived. Returns whether anything has.
+    /// Processes all pending reports, and returns whether there were any.
     pub fn poll(&mut self, now: Nanos) -> anyhow::Result<bool> {
         self.poll_each(now, &mut |_| {})
     }
 
-    /// As [`StatusBoard::poll`], and passes on every status.
+    /// Like [`StatusBoard::poll`], but also calls `on_status` for every status.
     pub fn poll_each(&mut self, now: Nanos, on_status: &mut dyn FnMut(&Status)) -> anyhow::Result<bool> {
         let cluster = self.configuration.cluster_id();
         let mut any = false;
@@ -152,19 +155,18 @@ impl StatusBoard {
         self.nodes.get(&node).map(|known| &known.status)
     }
 
-    /// The last supplement of a node; `None` if its program is of a release without supplements, or if it has
-    /// just started.
+    /// A node's latest supplement. `None` if the node has only just started or its release predates
+    /// supplements.
     #[must_use]
     pub fn supplement(&self, node: NodeId) -> Option<&Supplement> {
         let process = self.status(node)?.process;
         self.supplements.get(&node).filter(|supplement| supplement.process == process)
     }
 
-    /// Why the cluster cannot change to this version of the exchange's rules: each running node whose program
-    /// does not know them. The second list has the silent nodes: nothing is known of the program with which
-    /// they will start.
+    /// Checks whether the cluster can activate a rules version. The first list describes each running node
+    /// that does not support it. The second names the silent nodes, whose software version is unknown.
     ///
-    /// Poll for a second before: nodes report one after the other.
+    /// Poll for a second before calling this, so that every node has had time to report.
     #[must_use]
     pub fn without_rules(&self, rules: Rules, now: Nanos) -> (Vec<String>, Vec<String>) {
         let (mut without, mut silent) = (Vec::new(), Vec::new());
@@ -205,7 +207,8 @@ impl StatusBoard {
         self.of_leading_supervisor()?.voters.as_ref()
     }
 
-    /// What instructions must name as their cluster to be valid for no other one, once the leading supervisor has reported.
+    /// The cluster id to put in operator instructions so that they are valid for this cluster only. `None`
+    /// until the leading supervisor has reported.
     #[must_use]
     pub fn instance(&self) -> Option<u64> {
         Some(self.of_leading_supervisor()?.instance.unwrap_or(self.configuration.cluster_id()))
@@ -218,7 +221,8 @@ impl StatusBoard {
         self.supplement(leader.status.node)
     }
 
-    /// The highest position at which two engines had the same digest, compared here or by an engine.
+    /// The highest position at which two engines had the same digest, whether this board or an engine
+    /// compared them.
     #[must_use]
     pub fn agreed(&self) -> Option<Position> {
         let by_engines = self.nodes.keys().filter_map(|node| self.supplement(*node)?.attested);
@@ -235,19 +239,19 @@ impl StatusBoard {
         reported.max_by_key(|disputes| disputes.rank())
     }
 
-    /// The number of digests that were compared here and are equal.
+    /// The number of matching digests that this board has compared.
     #[must_use]
     pub fn compared(&self) -> u64 {
         self.comparison.compared()
     }
 
-    /// The first difference between engines that was found here.
+    /// The first digest mismatch between engines that this board has found.
     #[must_use]
     pub fn disagreement(&self) -> Option<DigestMismatch> {
         self.mismatch
     }
 
-    /// The last event that any engine has computed.
+    /// The highest event number that any engine has reported.
     #[must_use]
     pub fn engine_outbound(&self) -> u64 {
         let outbound = |known: &NodeState| match known.status.detail {
@@ -263,8 +267,8 @@ impl StatusBoard {
         self.configuration.node_by_id(id).map_or_else(|| format!("node {id}"), |node| node.name.clone())
     }
 
-    /// What keeps a node from its work though it runs: the problems that it reports, and those that are
-    /// visible from here.
+    /// The problems that prevent a running node from working: those that it reports itself, and those that
+    /// this board detects.
     #[must_use]
     pub fn problems(&self, node: NodeId) -> Vec<String> {
         let supplement = self.supplement(node);
@@ -302,7 +306,7 @@ impl StatusBoard {
     }
 }
 
-/// Records a status that has arrived from this address.
+/// Records a status received from `peer`.
 fn record(nodes: &mut BTreeMap<NodeId, NodeState>, status: Status, peer: SocketAddr, now: Nanos) {
     let (position, source) = (status.position.seq.0, (status.process, peer));
     match nodes.get_mut(&status.node) {
@@ -322,7 +326,7 @@ fn record(nodes: &mut BTreeMap<NodeId, NodeState>, status: Status, peer: SocketA
         }
         known => {
             let (count, former, duplicate) = match known {
-                // This process has reported before the last one did, so both run.
+                // The previous process has reported again, so this is a duplicate node and not a restart.
                 Some(NodeState { count, source: last, former, .. }) if *former == Some(source) => {
                     (*count, Some(*last), Some((now, [last.1, peer])))
                 }

@@ -9,11 +9,11 @@ use wire::{Epoch, Nanos, NodeId, Seq};
 
 /// A node is silent if no status of it has arrived for this long.
 pub const SILENCE_TIMEOUT: Nanos = Nanos::SECOND;
-/// At the start, decisions are collected from all supervisors for this long. The one that has run the longest
-/// knows best when a decision was made.
+/// At startup, past decisions are collected from all supervisors for this long before they are reported,
+/// because the longest-running supervisor has the most accurate timestamps.
 const COLLECT_TIME: Nanos = Nanos::from_millis(600);
 
-/// Time after which it is reported again that a node runs twice.
+/// The minimum interval between repeated reports of the same duplicate node.
 const DUPLICATE_REPORT_INTERVAL: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 /// An event of a cluster.
@@ -36,8 +36,8 @@ pub enum EventKind {
         node: NodeId,
         /// The reason.
         why: ChangeReason,
-        /// It was decided before this process started. The time may then be that at which a supervisor was
-        /// restarted.
+        /// Whether the decision predates this detector. If so, the event's time may be that of a supervisor's
+        /// restart rather than of the decision.
         before: bool,
     },
     /// A sequencer leads: its epoch is open, and commands are committed in it.
@@ -61,7 +61,7 @@ pub enum EventKind {
         /// How long it was silent.
         after: Nanos,
     },
-    /// A node runs as another process than before.
+    /// A node was restarted: it reports a new process id.
     Restarted {
         /// The node.
         node: NodeId,
@@ -92,20 +92,20 @@ pub enum EventKind {
         /// The engines that were found wrong.
         wrong: Vec<NodeId>,
     },
-    /// Too few voting loggers are left, or enough are there again.
+    /// The quorum of voting loggers was lost or restored.
     QuorumChanged {
-        /// Whether they are missing now.
+        /// Whether the quorum is now lost.
         missing: bool,
     },
 }
 
-/// The last status of a node, as far as it matters here.
+/// The parts of a node's last status that event detection needs.
 #[derive(Clone, Copy, Debug)]
 struct LastStatus {
     process: u32,
     /// The process that reported before this one.
     former: Option<u32>,
-    /// When it was reported last that two processes run as this node.
+    /// When this node was last reported as a duplicate.
     duplicate_reported_at: Option<Nanos>,
     heard_at: Nanos,
     last: Seq,
@@ -113,14 +113,15 @@ struct LastStatus {
     stopped: Option<Seq>,
 }
 
-/// Detects events. It has no I/O: the caller passes in what has arrived.
+/// Derives cluster events from status and control messages. It does no I/O: the caller passes the messages
+/// in.
 #[derive(Debug, Default)]
 pub struct EventDetector {
     started_at: Option<Nanos>,
     nodes: BTreeMap<NodeId, LastStatus>,
     /// The decisions of the supervisors, each with the earliest time that one of them reports.
     leadership_changes: BTreeMap<Leadership, LeadershipChange>,
-    /// Whether the decisions from before the start are reported.
+    /// Whether the initial collection period is over and past decisions have been reported.
     has_collected: bool,
     open_epoch: Epoch,
     disputes: Option<Disputes>,
@@ -139,7 +140,7 @@ impl EventDetector {
         self.pending.push(ClusterEvent { at, kind });
     }
 
-    /// Finds silent nodes.
+    /// Handles timeouts: reports past decisions once they have been collected, and detects silent nodes.
     pub fn handle_time(&mut self, now: Nanos) {
         let started_at = *self.started_at.get_or_insert(now);
         if !self.has_collected && now.since(started_at) >= COLLECT_TIME {
@@ -160,7 +161,7 @@ impl EventDetector {
         silent.into_iter().for_each(|(at, kind)| self.push(at, kind));
     }
 
-    /// A status has arrived.
+    /// Detects events by comparing a node's status with its previous one.
     pub fn handle_status(&mut self, now: Nanos, status: &Status) {
         let node = status.node;
         let stopped = match status.detail {
@@ -169,7 +170,7 @@ impl EventDetector {
         };
         let known = self.nodes.get(&node).copied();
         let changed = known.filter(|known| known.process != status.process);
-        // The process before the last one reports again, so both run.
+        // If the previous process reports again, both processes are running.
         let is_duplicate = changed.is_some_and(|known| known.former == Some(status.process));
         let reported_at = known.and_then(|known| known.duplicate_reported_at);
         let reported_at = reported_at.filter(|at| now.since(*at) < DUPLICATE_REPORT_INTERVAL);
@@ -207,7 +208,7 @@ impl EventDetector {
         }
     }
 
-    /// A control message has arrived.
+    /// Detects a newly opened epoch from the leader's heartbeats.
     pub fn handle_message(&mut self, now: Nanos, from: NodeId, message: &Message) {
         if let Message::Leader(leading) = message
             && leading.open
@@ -215,7 +216,7 @@ impl EventDetector {
         {
             let first = self.open_epoch == Epoch(0);
             self.open_epoch = leading.epoch;
-            // The first leader that is found has led for a while.
+            // The first leader observed was already leading, so it is not reported as a change.
             if !first {
                 self.push(now, EventKind::Leads { epoch: leading.epoch, node: from });
             }
@@ -254,7 +255,7 @@ impl EventDetector {
     }
 }
 
-/// An event as text, for people.
+/// Formats an event as human-readable text.
 #[must_use]
 pub fn event_text(kind: &EventKind, name: &dyn Fn(NodeId) -> String) -> String {
     match kind {

@@ -1,5 +1,4 @@
-//! The state of a running cluster, for programs that are no nodes of it: the operators' console, the launcher
-//! and the web page.
+//! Observes a running cluster from outside, for the operator console, the launcher and the web page.
 //!
 //! ```text
 //!   board    the status of every node: as a table, as JSON, and until the cluster has settled
@@ -7,7 +6,8 @@
 //!   monitor  a connection to a cluster, for a console
 //! ```
 //!
-//! Invariant: all of it comes from what the nodes report. Nothing here changes how a node works.
+//! Invariant: everything is derived from the nodes' own reports. Nothing in this crate changes how a node
+//! behaves.
 
 #![forbid(unsafe_code)]
 

@@ -1,5 +1,5 @@
-//! A program that is no node, such as an operator's console, connected to a cluster: its control group and
-//! the status of its nodes.
+//! Connects an external program, such as the operator console, to a cluster's control group and status
+//! reports.
 
 use crate::board::StatusBoard;
 use anyhow::Context;
@@ -12,7 +12,7 @@ use wire::{Nanos, NodeId};
 
 /// Pause after each poll.
 const POLL_PAUSE: Duration = Duration::from_millis(10);
-/// The sender of a console's control messages. No node has this number.
+/// The sender id in a console's control messages. No real node has id 0.
 const CONSOLE: NodeId = NodeId(0);
 
 /// Receives what a cluster reports, and can send control messages to it.
@@ -27,15 +27,15 @@ pub struct ClusterMonitor {
 }
 
 impl ClusterMonitor {
-    /// Joins the cluster's groups, on the interface of this address or on the one that the configuration
-    /// suggests.
+    /// Joins the cluster's control and status groups on `interface`, or by default on the interface derived
+    /// from the configuration.
     pub fn open(configuration: Configuration, interface: Option<Ipv4Addr>) -> anyhow::Result<Self> {
         let control = open_control_group(&configuration, interface)?;
         let board = StatusBoard::open(&configuration, interface)?;
         Ok(Self { configuration, board, control, interface, clock: Clock::start() })
     }
 
-    /// Reads what has arrived, then pauses for a moment. Control messages are passed on, each with its
+    /// Processes pending messages, then sleeps briefly. Calls `on_message` with each control message and its
     /// sender.
     pub fn poll(&mut self, on_message: &mut dyn FnMut(NodeId, Message)) -> anyhow::Result<()> {
         let now = self.now();
@@ -50,7 +50,7 @@ impl ClusterMonitor {
         self.control.send(message);
     }
 
-    /// The address of the interface that it was told to use, if any.
+    /// The interface address that was passed to `open`, if any.
     #[must_use]
     pub fn interface(&self) -> Option<Ipv4Addr> {
         self.interface
@@ -69,8 +69,8 @@ impl ClusterMonitor {
     }
 }
 
-/// Joins the control group of a cluster as a console, on the interface of this address or on the one that the
-/// configuration suggests.
+/// Joins the cluster's control group as a console on `interface`, or by default on the interface derived from
+/// the configuration.
 pub fn open_control_group(
     configuration: &Configuration,
     interface: Option<Ipv4Addr>,

@@ -1,7 +1,8 @@
-//! How far a node is behind: what it lacks of the commands, or of the events if it follows those.
+//! Computes how far a node lags, in commands or, for nodes that follow events, in events.
 //!
-//! A node that has just started knows nothing of what it lacks, so this cannot come from the node. Reports of different nodes are from
-//! different moments: a node is compared with the last report of the leader that is not newer than its own.
+//! A node cannot report this itself, because just after starting it does not know how much it is missing.
+//! Nodes report at different moments, so each is compared with the leader's latest report that is not newer
+//! than its own.
 
 use super::{NodeState, StatusBoard};
 use cluster::EngineMode;
@@ -9,16 +10,17 @@ use cluster::status::{Detail, Status};
 use std::collections::VecDeque;
 use wire::{Nanos, NodeId};
 
-/// The number of a node's reports that are kept. Those of a leader must reach back to the last report of any node.
+/// The number of reports kept per node. The leader's history must reach back to every other node's latest
+/// report.
 const REPORTS_KEPT: usize = 8;
 
-/// How far a node was when it reported.
+/// A node's progress at the time of one report.
 #[derive(Clone, Copy, Debug)]
 struct Report {
     at: Nanos,
-    /// The last committed command that it knows, or the last one that it has.
+    /// The commit index for a sequencer, and the log position for other nodes.
     commands: u64,
-    /// The last event that it has.
+    /// The number of the node's latest event.
     events: u64,
 }
 
@@ -34,7 +36,8 @@ impl RecentReports {
         self.0.push_back(Report::of(status));
     }
 
-    /// The last report that is not newer than `at`. If all are newer, as for a node that is silent, the newest.
+    /// The latest report at or before `at`. Falls back to the newest report if all are later, which happens
+    /// when `at` comes from a node that has gone silent.
     fn as_of(&self, at: Nanos) -> Option<Report> {
         self.0.iter().rev().find(|report| report.at <= at).or(self.0.back()).copied()
     }
@@ -57,8 +60,8 @@ impl Report {
 }
 
 impl StatusBoard {
-    /// The number of committed commands that a node lacks, or of events for a node that follows those. `None` for supervisors, and as
-    /// long as nothing is known of the node or of the leader.
+    /// A node's lag in committed commands, or in events for followers and relays. `None` for supervisors, and
+    /// until both the node and the leader have reported.
     pub(super) fn behind(&self, node: NodeId) -> Option<u64> {
         let status = self.status(node)?;
         let own = Report::of(status);
@@ -182,7 +185,7 @@ mod tests {
         cluster.report(other, 150, 1_050, engine(0));
         cluster.report(leader, 200, 1_100, sequencer(1_100));
         assert_eq!(cluster.0.behind(other), Some(0));
-        // Once the node is silent, everything since then counts.
+        // Once the node has gone silent, it is compared with the leader's newest report.
         for report in 3..=20 {
             cluster.report(leader, 100 * report, 1_000 * report, sequencer(1_000 * report));
         }

@@ -7,8 +7,8 @@ use serde_json::{Map, Value, json};
 use wire::{Nanos, NodeId};
 
 impl StatusBoard {
-    /// The document of `lockstep status --json`; docs/reference/runbook.md describes it. The names of its fields are
-    /// released.
+    /// The output of `lockstep status --json`, as described in docs/reference/runbook.md. The field names are
+    /// part of the released interface.
     #[must_use]
     pub fn document(&self, now: Nanos) -> Value {
         let leader = self.leader();
@@ -71,7 +71,8 @@ impl StatusBoard {
     }
 }
 
-/// The fields of the node's role. Digests are in `engines` of the document, decisions in `lockstep events`.
+/// The role-specific fields of a node. Digests and disputes are omitted because the document's `engines`
+/// object covers them, and decisions because `lockstep events` shows them.
 fn of_role(detail: &Detail) -> Map<String, Value> {
     let Ok(Value::Object(of_role)) = serde_json::to_value(detail) else { return Map::new() };
     let fields = of_role.into_iter().next().map(|(_, fields)| fields);
@@ -79,7 +80,7 @@ fn of_role(detail: &Detail) -> Map<String, Value> {
     for hidden in ["marks", "disputes", "decisions"] {
         fields.remove(hidden);
     }
-    // A position is shown by its number alone, and an enum as the table shows it.
+    // Reduce positions to their sequence number, and format enums as in the status table.
     match detail {
         Detail::Logger { acknowledged, .. } => {
             fields.insert("acknowledged".to_owned(), json!(acknowledged.seq))

@@ -1,4 +1,4 @@
-//! Which hosts hear each other, as the node that probes for each host reports it.
+//! The connectivity between hosts, as reported by each host's probing node.
 
 use super::{SILENCE_TIMEOUT, StatusBoard};
 use cluster::links::Link;
@@ -11,9 +11,9 @@ use wire::Nanos;
 struct Direction {
     from: String,
     to: String,
-    /// `None` without a report of the receiver; `Some(None)` if nothing arrives there.
+    /// `None` if the receiving host has not reported, and `Some(None)` if it reports that no probes arrive.
     udp: Option<Option<Link>>,
-    /// `None` if the sender reports no attempt.
+    /// `None` if the sending host has not reported a connection attempt.
     tcp: Option<TcpLink>,
 }
 
@@ -72,7 +72,7 @@ impl StatusBoard {
         table
     }
 
-    /// The same for the JSON document. What is not reported is null.
+    /// The connectivity between hosts, for the JSON status document. Unreported values are null.
     pub(super) fn network_document(&self, now: Nanos) -> Value {
         let direction = |Direction { from, to, udp, tcp }: Direction| {
             let link = udp.flatten();

@@ -6,11 +6,12 @@ use cluster::{Disputes, Role};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::{Nanos, NodeId, Outbound, Seq};
 
-/// A gateway repeats a command until it is stamped. Commands that were in flight when the wait began are
-/// stamped by this time.
+/// After this time, the commands that were in flight when the wait began are assumed to be sequenced, since a
+/// gateway retransmits each command until it is.
 const MAX_TIME_IN_FLIGHT: Nanos = Nanos::SECOND;
 
-/// A node's problems travel in the supplement of its status, which is sent less often. The first release sends none.
+/// How long to wait for a node's status supplement, which carries its problems and is sent less often than
+/// the status. The wait is bounded because the first release sends no supplements.
 const SUPPLEMENT_TIMEOUT: Nanos = Nanos::SECOND;
 
 /// Waits until the cluster has settled. It has settled once
@@ -23,17 +24,17 @@ const SUPPLEMENT_TIMEOUT: Nanos = Nanos::SECOND;
 /// The positions to reach are fixed near the beginning, so the wait ends under load too.
 #[derive(Clone, Debug, Default)]
 pub struct Settling {
-    /// The number of statuses of each node that had arrived when this phase began.
+    /// Each node's report count at the start of the current phase, used to recognize newer reports.
     counts: Option<BTreeMap<NodeId, u64>>,
     /// When the first status of the leading sequencer arrived.
     began_at: Option<Nanos>,
-    /// Gateways that have had no command in flight at some moment since.
+    /// The gateways that have reported no commands in flight at least once since the wait began.
     idle_gateways: BTreeSet<NodeId>,
-    /// Whether all commands are stamped that gateways had sent when the wait began.
+    /// Whether all commands that gateways had sent when the wait began have been sequenced.
     is_stamped: bool,
-    /// The position that every node must reach: that of the last of these commands, or a later one.
+    /// The position that every node must reach. It covers all commands sent before the wait began.
     target: Option<Seq>,
-    /// The last event that the commands up to there have caused, or a later one.
+    /// The event number that nodes must reach. It covers all events of the commands up to `target`.
     target_event: Option<Outbound>,
 }
 
@@ -41,7 +42,8 @@ pub struct Settling {
 type Fresh<'a> = BTreeMap<NodeId, (&'a Status, Nanos)>;
 
 impl Settling {
-    /// What the cluster still waits for; empty when it has settled. Poll the board just before.
+    /// Describes the conditions that are still unmet, or returns an empty list once the cluster has settled.
+    /// Poll `board` before each call.
     pub fn missing(&mut self, board: &StatusBoard) -> Vec<String> {
         let fresh = self.fresh(board);
         let leads =
@@ -125,7 +127,7 @@ impl Settling {
         busy.map(|node| format!("{}: may have commands in flight", node.name)).collect()
     }
 
-    /// What a node still has to reach or to do.
+    /// Describes why a node has not settled yet, or returns `None` if it has.
     fn lacks(&self, status: &Status, keeps_events: bool, role: Role, target: Seq) -> Option<String> {
         let at = status.position.seq;
         if role != Role::Supervisor && !role.follows() && at < target {
@@ -134,7 +136,7 @@ impl Settling {
         let events = match status.detail {
             Detail::Logger { events, .. } => keeps_events.then_some(events),
             Detail::Gateway { outbound, .. } | Detail::Follower { outbound, .. } => Some(outbound),
-            // The cluster does not wait for another site that is not connected.
+            // Wait for a relay only while it is connected to the other site.
             Detail::Relay { connected: true, outbound, .. } => Some(outbound),
             _ => None,
         };
@@ -146,8 +148,8 @@ impl Settling {
             _ => {}
         }
         match &status.detail {
-            // A follower that has reached the target may have newer events to process, and a drained gateway
-            // accepts no clients: both have settled.
+            // Skip the readiness check for these roles. A follower that is busy with events after the target,
+            // or a drained gateway, is not ready but has settled.
             Detail::Follower { .. } | Detail::Gateway { .. } => None,
             _ => status.unready().map(|why| why.to_string()),
         }
@@ -165,7 +167,7 @@ mod tests {
     use std::path::Path;
     use wire::{Chain, Epoch, Incarnation, Position, Term};
 
-    /// A board with statuses that a test makes.
+    /// A status board that the test feeds with synthetic reports.
     struct Cluster {
         board: StatusBoard,
         settling: Settling,

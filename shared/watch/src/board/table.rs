@@ -1,4 +1,4 @@
-//! The status of a cluster as a table, for people.
+//! Renders the status of a cluster as a human-readable table.
 
 use super::{NodeState, SILENCE_TIMEOUT, StatusBoard};
 use cluster::status::{Detail, Status};

@@ -1,15 +1,15 @@
-//! Amounts of money as scaled integers. They are wider than prices: a currency with 18 decimals leaves 64 bits
-//! no more than nine units.
+//! Amounts of money as scaled 128-bit integers. Prices fit in 64 bits, but amounts do not: with 18 decimals,
+//! an `i64` could hold only nine whole units.
 
 use crate::decimal::{self, DecimalError, MAX_DECIMALS};
 
-/// Digits of the largest amount. All of them fit in an `i128`.
+/// The maximum number of digits in a scaled amount. Every 38-digit number fits in an `i128`.
 const MAX_DIGITS: usize = 38;
 
 /// Parses an amount into an integer scaled by 10^`decimals`, as [`decimal::parse_scaled`] does for prices.
 ///
 /// # Errors
-/// The text is no decimal number, has more decimals than the scale, or is too large.
+/// The string is not a decimal number, has more decimals than the scale, or is too large.
 ///
 /// # Panics
 /// If `decimals` exceeds [`MAX_DECIMALS`].
@@ -38,7 +38,7 @@ pub fn parse(text: &[u8], decimals: u8) -> Result<i128, DecimalError> {
     Ok(if is_negative { -value } else { value })
 }
 
-/// `value` / 10^`decimals`, with exactly `decimals` decimals.
+/// Formats `value` / 10^`decimals` with exactly `decimals` decimal places.
 #[must_use]
 pub fn format(value: impl Into<i128>, decimals: u8) -> String {
     let mut text = Vec::with_capacity(24);
@@ -46,7 +46,7 @@ pub fn format(value: impl Into<i128>, decimals: u8) -> String {
     String::from_utf8(text).expect("digits, a point and a minus")
 }
 
-/// A decimal string without zeros at the end of its fraction.
+/// Strips trailing zeros from the fraction of a decimal string, and the decimal point if no fraction remains.
 #[must_use]
 pub fn shortest(amount: &str) -> &str {
     if amount.contains('.') { amount.trim_end_matches('0').trim_end_matches('.') } else { amount }

@@ -2,10 +2,11 @@
 
 use crate::word;
 
-/// Why a text is not a decimal number of the given scale.
+/// Why a string cannot be parsed as a decimal number of the given scale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum DecimalError {
-    /// The text has other characters than a leading minus, digits and one point, or no digit.
+    /// The string has no digits, or contains something other than a leading minus, digits and one decimal
+    /// point.
     #[error("not a decimal number")]
     Junk,
     /// The number has more significant decimals than the scale.
@@ -96,7 +97,8 @@ fn write_unsigned(out: &mut Vec<u8>, value: u128, decimals: u8) {
     }
 }
 
-/// Appends a number whose digits fit a word, with a digit before its point.
+/// The fast path of `write_unsigned`, for numbers of at most eight digits including the mandatory one before
+/// the decimal point.
 fn write_short(out: &mut Vec<u8>, value: u64, decimals: usize) {
     let (digits, zeros) = word::digits(value);
     let whole = word::LEN - decimals;
@@ -144,7 +146,7 @@ pub fn write_average(out: &mut Vec<u8>, notional: u128, quantity: u64, price_dec
     if quantity == 0 {
         return write_unsigned(out, 0, decimals);
     }
-    // At most 2^64 * 10^18 < 2^124, so doubling a remainder below cannot overflow.
+    // The divisor is at most 2^64 * 10^18 < 2^124, so doubling the remainder below cannot overflow.
     let divisor = u128::from(quantity) * 10u128.pow(u32::from(price_decimals.saturating_sub(decimals)));
     let mut quotient = notional / divisor;
     let mut rest = notional % divisor;

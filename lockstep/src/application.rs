@@ -81,7 +81,8 @@ impl Application for TheExchange {
     }
 }
 
-/// A role that this program was built without has a binary of its own beside it.
+/// Runs a role that was not compiled into this program, by spawning the role's own binary from the same
+/// directory.
 fn run_binary(started: &Started, role: Role) -> anyhow::Result<()> {
     let binary = launcher::binaries_beside_this_one()?.join(role.name());
     let mut command = std::process::Command::new(&binary);
@@ -92,7 +93,7 @@ fn run_binary(started: &Started, role: Role) -> anyhow::Result<()> {
             binary.display()
         )
     };
-    // The other process answers for them.
+    // Release the metrics port, which the child process will bind.
     started.metrics.stop_serving();
     let mut child = command.arg("--with-parent").spawn().with_context(missing)?;
     let status = loop {
@@ -101,7 +102,7 @@ fn run_binary(started: &Started, role: Role) -> anyhow::Result<()> {
         }
         if started.shutdown.requested() {
             let pid = rustix::process::Pid::from_child(&child);
-            // It may have ended meanwhile.
+            // Ignore errors, since the child may already have exited.
             let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
             break child.wait()?;
         }

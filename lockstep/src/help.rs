@@ -1,4 +1,5 @@
-//! `lockstep --help`, `--version` and `completions`. Clap lists commands in one group only, so the list is written here.
+//! `lockstep --help`, `--version` and `completions`. Clap cannot list subcommands under several headings, so
+//! this module renders the list itself.
 
 use clap::Command;
 use std::fmt::Write as _;
@@ -11,7 +12,7 @@ Lockstep is a fault-tolerant exchange, ledger and payment service on one replica
 Start with `lockstep up` in an empty folder: it runs an exchange on this machine and shows what to try next.
 `lockstep COMMAND --help` explains a command.";
 
-/// The commands in the order of the help. Those that a build leaves out are not shown.
+/// The headings and commands of `--help`, in display order. Commands that are not compiled in are skipped.
 const GROUPS: [(&str, &[&str]); 6] = [
     ("Get started", &["up", "init", "demo", "order", "transfer", "balance", "completions"]),
     (
@@ -102,7 +103,7 @@ pub(crate) fn describe(program: Command) -> Command {
 }
 
 pub(crate) fn completions(shell: clap_complete::Shell, mut program: Command) -> anyhow::Result<()> {
-    // The generator panics if its output is closed.
+    // Generate into a buffer, because the generator would panic if standard output were closed.
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut program, "lockstep", &mut script);
     Ok(launcher::stdout().write_all(&script)?)

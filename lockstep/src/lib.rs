@@ -1,4 +1,5 @@
-//! Commands that read whole logs: `lockstep at` and `statement`. The operators' console is in the program.
+//! The commands that replay whole logs: `lockstep at` and `lockstep statement`. The operator console is in
+//! the binary target.
 
 #![forbid(unsafe_code)]
 

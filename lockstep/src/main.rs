@@ -1,4 +1,5 @@
-//! `lockstep`: every role, the operators' console, the services' tools, and the programs of the testbed.
+//! The all-in-one `lockstep` binary: every node role, the operator console, the services' tools and the
+//! testbed's programs.
 
 #![forbid(unsafe_code)]
 
@@ -34,7 +35,8 @@ enum Command {
     Replay(replay::ReplayArgs),
     /// Shows books, money and positions as they were at any time.
     At(lockstep::at::AtArgs),
-    /// Shows the money and shares of an account. It loads the whole state from the loggers, so programs should use the API.
+    /// Shows the money and shares of an account. It loads the whole state from the loggers, so programs
+    /// should use the API.
     Balance(lockstep::at::balance::BalanceArgs),
     /// Prints completions for a shell. For bash, add `source <(lockstep completions bash)` to ~/.bashrc.
     Completions {
@@ -73,22 +75,27 @@ enum Command {
     Transfer(console::client::TransferArgs),
     /// Shows the status of a running cluster.
     Status(status::StatusArgs),
-    /// Prints the events of a running cluster, one per line: elections with their reasons, silent nodes, nodes that are back.
+    /// Prints the events of a running cluster, one per line: elections with their reasons, silent nodes,
+    /// nodes that are back.
     Events(status::EventsArgs),
-    /// Prints the address of the gateway with the fewest unanswered requests, which is the best one for a new client.
+    /// Prints the address of the gateway with the fewest unanswered requests, which is the best one for a new
+    /// client.
     Gateway(gateway::GatewayArgs),
-    /// Shows the latency of client orders, stage by stage, as the gateways have measured it since their start.
+    /// Shows the latency of client orders, stage by stage, as the gateways have measured it since their
+    /// start.
     Hops(status::HopsArgs),
     /// Says whether a process is ready, and fails if it is not. For the health check of a container.
     Health(health::HealthArgs),
     /// Shows the next steps of the trading calendar.
     Calendar(configuration::CalendarArgs),
-    /// Shows where the configuration contradicts the log of the running cluster, and what is new in it. With --network, what the
-    /// network carries.
+    /// Shows where the configuration contradicts the log of the running cluster, and what is new in it. With
+    /// --network, what the network carries.
     Check(configuration::CheckArgs),
-    /// After a total outage with lost votes: shows the remaining logs and what may be lost, and continues with them on request.
+    /// After a total outage with lost votes: shows the remaining logs and what may be lost, and continues
+    /// with them on request.
     Recover(recover::RecoverArgs),
-    /// Copies the log, the events and a snapshot of a running cluster into a directory or a bucket, or continues that copy.
+    /// Copies the log, the events and a snapshot of a running cluster into a directory or a bucket, or
+    /// continues that copy.
     Backup(backup::BackupArgs),
     /// Replaces the data of a stopped cluster by a backup or the archive, up to a chosen frame or time.
     Restore(backup::RestoreArgs),
@@ -139,7 +146,8 @@ fn main() -> ExitCode {
     run(arguments.command)
 }
 
-/// The demo starts this program again for its services, so a missing one is reported before anything runs.
+/// Runs the demo. It spawns this program again for each service, so first check that all required services
+/// are compiled in.
 fn run_demo(args: &demo::DemoArgs) -> anyhow::Result<()> {
     let built = [
         ("web", cfg!(feature = "web")),
@@ -164,7 +172,7 @@ fn run(command: Command) -> ExitCode {
     };
     let schema = &exchange_schema::ExchangeSchema;
     let result = match command {
-        // These two have exit statuses of their own.
+        // `payments` and `checker` choose their own exit statuses.
         #[cfg(feature = "payments")]
         Command::Payments(args) => return payments::command::run(args),
         Command::Checker(args) => return checker::command::run(&args),
@@ -221,7 +229,8 @@ mod tests {
     use super::Arguments;
     use clap::{Command, CommandFactory as _};
 
-    /// Collects the commands whose usage shows positional arguments in another order than they are parsed.
+    /// Collects the usage lines that show positional arguments in a different order from the one in which
+    /// they are parsed.
     fn find_misplaced(command: &mut Command, wrong: &mut Vec<String>) {
         let usage = command.render_usage().to_string();
         let mut positionals: Vec<_> = command.get_positionals().collect();

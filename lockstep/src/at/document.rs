@@ -9,7 +9,8 @@ use wire::calendar::Date;
 use wire::terms::{InstrumentTerms, Side};
 use wire::{AccountId, Nanos, Price, Qty};
 
-/// Builds the document: position, books with this number of price levels, and the balances of each account.
+/// Builds the JSON document: the log position, each order book to a depth of `levels`, and each account's
+/// balances.
 #[must_use]
 pub fn build(replica: &Replica<Exchange>, levels: usize) -> Value {
     let (exchange, at) = (replica.machine(), replica.position());
@@ -39,7 +40,8 @@ pub fn build(replica: &Replica<Exchange>, levels: usize) -> Value {
     })
 }
 
-/// The money and shares of these accounts. Those that never had any are left out.
+/// The cash balances and positions of the accounts that `is_wanted` selects. Accounts that never had either
+/// are omitted.
 pub(super) fn accounts(exchange: &Exchange, is_wanted: impl Fn(AccountId) -> bool) -> Vec<Value> {
     let mut accounts = std::collections::BTreeMap::<u32, [Map<String, Value>; 2]>::new();
     for (account, currency, cash) in exchange.cash_balances().filter(|row| is_wanted(row.0)) {
@@ -74,7 +76,7 @@ fn level(level: &LevelView, terms: &InstrumentTerms) -> Value {
     })
 }
 
-/// A number, or a text with all decimals if the instrument's quantities have some.
+/// A quantity as JSON: a number, or a decimal string if the instrument allows fractions.
 fn quantity(qty: Qty, terms: &InstrumentTerms) -> Value {
     match terms.quantity_decimals() {
         0 => qty.0.into(),
@@ -82,7 +84,7 @@ fn quantity(qty: Qty, terms: &InstrumentTerms) -> Value {
     }
 }
 
-/// In ISO 8601, to the nanosecond.
+/// Formats a timestamp as ISO 8601 with nanosecond precision.
 pub(crate) fn moment(at: Nanos) -> String {
     let (seconds, nanos) = (at.0 / Nanos::SECOND.0 % 86_400, at.0 % Nanos::SECOND.0);
     format!(

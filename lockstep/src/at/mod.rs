@@ -1,4 +1,5 @@
-//! `lockstep at`: books, money and positions as they were at any time, from the nearest snapshot and the log after it.
+//! `lockstep at`: books, money and positions as they were at any time, from the nearest snapshot and the log
+//! after it.
 
 use anyhow::Context;
 use archive::SnapshotStore;
@@ -17,7 +18,7 @@ use wire::{Frame, Nanos, Seq};
 pub mod balance;
 pub mod document;
 
-/// Default number of price levels in the text.
+/// The default number of price levels per side in the text output.
 const LEVELS: usize = 5;
 
 /// The options of the command.
@@ -26,11 +27,12 @@ pub struct AtArgs {
     /// The time in UTC, as in 2026-12-19T14:30:00Z; or "now".
     #[arg(value_name = "TIME")]
     time: Time,
-    /// The directory of a log, such as data/logger-1/log, which is only read; by default the loggers of the running cluster are asked.
+    /// The directory of a log, such as data/logger-1/log, which is only read; by default the loggers of the
+    /// running cluster are asked.
     #[arg(value_name = "DIR")]
     log: Option<PathBuf>,
-    /// The cluster's configuration. With a directory, only the engine's limits are taken from it; these have their default values without
-    /// it.
+    /// The cluster's configuration. With a directory, only the engine's limits are taken from it; these have
+    /// their default values without it.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// Price levels of each side; by default 5 as text, and all as JSON.
@@ -70,7 +72,7 @@ impl AtArgs {
     }
 }
 
-/// Restores the state from the cluster's loggers.
+/// Reconstructs the state at time `at` from a running cluster's loggers.
 fn state_at_loggers(config: &Path, at: Nanos) -> anyhow::Result<Replica<Exchange>> {
     let configuration = Configuration::load(config)?;
     let aside =
@@ -83,7 +85,7 @@ fn state_at_loggers(config: &Path, at: Nanos) -> anyhow::Result<Replica<Exchange
     past.take().map(Into::into).context("the replay has produced no state")
 }
 
-/// Restores the state after the last frame with this time stamp or an earlier one.
+/// Reconstructs, from a log directory, the state after the last frame with a timestamp at or before `at`.
 fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica<Exchange>> {
     let mut replica = match restore_snapshot(log, at, limits)? {
         Some(replica) => replica,
@@ -105,12 +107,13 @@ fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica
     Ok(replica)
 }
 
-/// A time in this log. The newest snapshot beside it knows where its time was taken back.
+/// Interprets a time for this log. The log's time may have been reset backwards, so this consults the newest
+/// snapshot, which records where that happened.
 pub(crate) fn moment_in(log: &Path, at: Nanos) -> engine::Moment {
     engine::Moment::by_snapshots(&SnapshotStore::open_read_only(&log.with_file_name("snapshots")), at)
 }
 
-/// Reads the newest valid snapshot beside the log that is not later than this time.
+/// Loads the newest valid snapshot taken at or before `at`, from the directory next to the log.
 pub(crate) fn restore_snapshot(
     log: &Path,
     at: Nanos,
@@ -122,7 +125,8 @@ pub(crate) fn restore_snapshot(
     Ok(store.newest(&mut on_skip, |seq| {
         let about = store.head(seq)?.info;
         anyhow::ensure!(about.timestamp <= at, "it was taken after the requested time");
-        // The snapshot names its cluster itself. The log that is executed after it must continue it.
+        // Accept the cluster id that the snapshot itself records. The log that is replayed next must continue
+        // from the snapshot anyway.
         Ok(snapshots::read::<Exchange>(store.read(seq)?, &limits, about.cluster)?)
     })?)
 }

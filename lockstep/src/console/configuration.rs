@@ -1,5 +1,5 @@
-//! `lockstep check` compares the configuration with the log of the running cluster, before any node reads it. `lockstep calendar` shows
-//! the next steps of the trading calendar.
+//! `lockstep check` compares a configuration file with the running cluster's log, so that mistakes are found
+//! before any node loads the file. `lockstep calendar` shows the upcoming steps of the trading calendar.
 
 use anyhow::{Context, bail, ensure};
 use launcher::stdout;
@@ -15,7 +15,8 @@ pub(crate) struct CheckArgs {
     /// The cluster's configuration.
     #[arg(long, value_name = "FILE", default_value = "cluster.toml")]
     config: PathBuf,
-    /// Check what the network carries instead, and which transport to choose. Run it on all hosts at the same time.
+    /// Check what the network carries instead, and which transport to choose. Run it on all hosts at the same
+    /// time.
     #[arg(long)]
     network: bool,
     /// Seconds that `--network` waits for the other hosts.
@@ -82,7 +83,8 @@ pub(crate) fn check(args: &CheckArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The definitions of the log up to its last event, from the first logger that answers.
+/// Fetches the reference data defined in the log from the first logger that responds. Also returns the number
+/// of the last event covered.
 pub(super) fn definitions(configuration: &Configuration) -> anyhow::Result<(Definitions, Outbound)> {
     let mut reasons = Vec::new();
     for logger in configuration.event_peers() {
@@ -116,7 +118,7 @@ pub(crate) fn calendar(args: &CalendarArgs) -> anyhow::Result<()> {
     };
     let mut out = stdout();
     let mut before = None;
-    // The calendar repeats "closed" right before the day ends.
+    // Skip consecutive duplicates, since the calendar repeats "closed" just before the day ends.
     let steps =
         calendar.upcoming(Clock::start().now()).filter(|step| before.replace(step.step) != Some(step.step));
     for step in steps.take(args.steps) {

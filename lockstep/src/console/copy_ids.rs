@@ -1,4 +1,5 @@
-//! `lockstep copy-ids`: copies a gateway's index of used ids for another gateway, which then need not read all events.
+//! `lockstep copy-ids`: copies a gateway's index of used ids to another gateway, which then does not have to
+//! rebuild it from all events.
 
 use cluster_console::disk::size;
 use gateway::copy_index;
@@ -11,7 +12,8 @@ pub(crate) struct CopyIdsArgs {
     /// The index of a gateway, as data/gateway-1/ids. The gateway may run.
     #[arg(value_name = "FROM")]
     from: PathBuf,
-    /// A new or empty directory: that of the other gateway, as data/gateway-2/ids, before its first start; or one that is moved there.
+    /// A new or empty directory: that of the other gateway, as data/gateway-2/ids, before its first start; or
+    /// one that is moved there.
     #[arg(value_name = "TO")]
     to: PathBuf,
 }

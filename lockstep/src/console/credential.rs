@@ -1,4 +1,4 @@
-//! `lockstep credential`: makes a line of the gateways' file of credentials from a password.
+//! `lockstep credential`: hashes a password into an entry for the gateways' credentials file.
 
 use anyhow::Context;
 use fix::Secret;
@@ -8,7 +8,8 @@ use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use std::io::{self, IsTerminal, Write};
 use zeroize::Zeroizing;
 
-/// Capacity for a line of input: the string never grows, which would leave a copy of the password behind.
+/// The preallocated size of the password buffer. A reallocation would leave an unzeroed copy of the password
+/// in memory.
 const PASSWORD_CAPACITY: usize = 4 << 10;
 
 /// The options of the command.
@@ -17,8 +18,8 @@ pub(crate) struct CredentialArgs {
     /// The client's CompID. Its password is read from standard input, one line.
     #[arg(value_name = "COMPID")]
     comp_id: String,
-    /// Make a random password, and print it on standard error. Its check is fast, which helps gateways with thousands of clients: a random
-    /// password needs no slow hash.
+    /// Make a random password, and print it on standard error. Its check is fast, which helps gateways with
+    /// thousands of clients: a random password needs no slow hash.
     #[arg(long)]
     random: bool,
 }
@@ -37,7 +38,7 @@ pub(crate) fn credential(args: &CredentialArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Reads one line of standard input. A terminal shows a prompt, but not the password.
+/// Reads a password from standard input. On a terminal, prompts for it and disables echo.
 fn password(comp_id: &str) -> io::Result<Secret> {
     let stdin = io::stdin();
     let mut text = Zeroizing::new(String::with_capacity(PASSWORD_CAPACITY));

@@ -1,4 +1,4 @@
-//! What a configuration leaves open, in words for `lockstep init` and `lockstep check`.
+//! Security warnings about a configuration, printed by `lockstep init` and `lockstep check`.
 
 use cluster::OperatorPermission::{Market, Members, Money};
 use node::Configuration;
@@ -6,7 +6,7 @@ use node::configuration::Operators;
 use std::io::{self, Write};
 use std::net::SocketAddr;
 
-/// Prints a line for each opening.
+/// Prints one line for each security gap in the configuration.
 pub(crate) fn print(configuration: &Configuration, out: &mut impl Write) -> io::Result<()> {
     let open = [to_the_network(configuration), to_operators(&configuration.operators)].concat();
     open.iter().try_for_each(|what| writeln!(out, "open: {what}"))?;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use watch::board::StatusBoard;
 use wire::Nanos;
 
-/// Longer than the interval between two status messages, so that each gateway is known.
+/// How long to listen for status reports. It exceeds their interval, so that every gateway is heard.
 const RECEIVE_TIME: Nanos = Nanos(600_000_000);
 /// How often the status messages are read.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -55,11 +55,10 @@ pub(super) fn listener(node: &NodeEntry, tls: bool) -> Option<SocketAddr> {
     if tls { node.listeners.fix_tls } else { node.listeners.fix }
 }
 
-/// The load of a gateway, the lowest first; `None` if it accepts no clients.
+/// A sort key that orders gateways from least to most loaded. `None` if the gateway does not accept clients.
 fn load_of(detail: &Detail) -> Option<(bool, u32, u32)> {
     match detail {
-        // A gateway that refuses new orders comes last. Of gateways without unanswered requests, the one with fewer sessions comes
-        // first.
+        // Overloaded gateways sort last. Otherwise prefer fewer outstanding requests, then fewer sessions.
         Detail::Gateway { open: true, overload, unanswered, sessions, .. } => {
             Some((overload.is_some(), *unanswered, *sessions))
         }
@@ -67,7 +66,8 @@ fn load_of(detail: &Detail) -> Option<(bool, u32, u32)> {
     }
 }
 
-/// The least busy of the gateways that have sent a status, with or without TLS.
+/// The least loaded gateway among those that have reported and have the requested kind of listener (TLS or
+/// plain).
 fn least_busy<'a>(configuration: &'a Configuration, board: &StatusBoard, tls: bool) -> Option<&'a NodeEntry> {
     let gateways = configuration.nodes_of(Role::Gateway).filter(|node| listener(node, tls).is_some());
     let loads = gateways.filter_map(|node| Some((load_of(&board.status(node.id)?.detail)?, node)));

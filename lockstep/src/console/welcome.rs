@@ -7,7 +7,8 @@ use node::{Configuration, NodeEntry};
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// `None` for any other cluster. `config` is the file as the user has named it.
+/// Builds the welcome message, or returns `None` if the cluster lacks the API key that `lockstep init`
+/// generates. `config` is the configuration path as the user typed it.
 pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome> {
     let with_key =
         |node: &NodeEntry| Some((node.clone(), node.listeners.api?, ApiKey::of_node(node).remove(KEY_NAME)?));

@@ -1,5 +1,6 @@
-//! `lockstep statement`: the past of one balance, posting by posting, for an auditor. Each posting names its place in the log, whose
-//! frames are checked and executed again on the way. Postings are written as they are found, so memory does not grow with their number.
+//! `lockstep statement`: lists every posting to one balance, for auditing. The log is verified and replayed,
+//! and each posting cites its log position. Postings are streamed to the output, so memory use does not grow
+//! with their number.
 
 mod output;
 mod postings;
@@ -36,7 +37,8 @@ pub struct StatementArgs {
     /// The end time; by default the end of the log.
     #[arg(long, value_name = "TIME")]
     to: Option<Time>,
-    /// Begin with the newest snapshot before the start time. That is quicker, and proves nothing about the time before.
+    /// Begin with the newest snapshot before the start time. That is quicker, and proves nothing about the
+    /// time before.
     #[arg(long, requires = "from")]
     from_snapshot: bool,
     /// The cluster's configuration, for the engine's limits; by default these have their default values.
@@ -74,7 +76,7 @@ impl StatementArgs {
         Ok(out.flush()?)
     }
 
-    /// Executes the log up to the last moment, and writes each posting when it is found.
+    /// Replays the log up to the time `to`, and writes each posting in the period as it is found.
     fn write(
         &self,
         replica: &mut Replica<Exchange>,
@@ -91,7 +93,7 @@ impl StatementArgs {
         let mut writer = StatementWriter::new(self, out);
         let [before, until] =
             [Nanos(from.0.saturating_sub(1)), to].map(|time| crate::at::moment_in(&self.log, time));
-        // A snapshot may be followed by no frame of this time.
+        // Start with the snapshot's timestamp, in case no frame in the period follows it.
         let mut closed_at = replica.stream_state().timestamp();
         execute(replica, Span { log: &self.log, until: Seq(u64::MAX) }, |replica| {
             let (exchange, at) = (replica.machine(), replica.position());
@@ -107,7 +109,7 @@ impl StatementArgs {
             }
             let now = Balance { after: at, cash: balance_in(exchange, found) };
             if let Some(balance) = found {
-                // Also before the period, whose holds may be posted in it.
+                // Process frames before the period too, since a hold placed then may be posted within it.
                 let postings = finder.postings(replica, balance, now.total() - last.total())?;
                 if let Some(opening) = opening.filter(|_| !postings.is_empty()) {
                     writer.begin(opening, decimals(exchange, balance.1))?;
@@ -128,7 +130,7 @@ impl StatementArgs {
         Ok(writer.finish(last, closed_at, begun_at, replica)?)
     }
 
-    /// The account and the currency, once both exist.
+    /// Resolves the requested account and currency. Returns `None` until both exist in the replayed state.
     fn find(&self, exchange: &Exchange) -> Option<(AccountId, CurrencyId)> {
         let account = exchange.account(&AccountName::key_of(self.account.as_bytes()).ok()?)?;
         let has_code = |id: &CurrencyId| {

@@ -1,5 +1,5 @@
-//! Writes a statement piece by piece, as a table or as one JSON document. The closing balance comes last, so a statement that an error
-//! has cut off has none, and is no valid JSON.
+//! Streams a statement as a table or as one JSON document. The closing balance comes last, so a statement
+//! that an error cut short is recognizable: it has no closing balance and is not valid JSON.
 
 use super::StatementArgs;
 use super::postings::Posting;
@@ -36,7 +36,7 @@ impl<'a> StatementWriter<'a> {
         Self { args, out, decimals: 0, has_begun: false, has_postings: false }
     }
 
-    /// Writes everything before the first posting, unless that was done.
+    /// Writes the header and the opening balance. Later calls do nothing.
     pub(super) fn begin(&mut self, opening: Balance, decimals: u8) -> io::Result<()> {
         if std::mem::replace(&mut self.has_begun, true) {
             return Ok(());
@@ -54,7 +54,7 @@ impl<'a> StatementWriter<'a> {
         self.row(["TIME", "FRAME", "CHAIN", "AMOUNT", "BALANCE", "CAUSE"])
     }
 
-    /// Writes a posting of this frame, after which the balance is `total`.
+    /// Writes a posting from the frame `at`. `total` is the balance after the posting.
     pub(super) fn posting(
         &mut self,
         at: Position,
@@ -137,9 +137,9 @@ impl<'a> StatementWriter<'a> {
     }
 }
 
-/// The details that a posting has, by their names in JSON.
+/// The optional details that are present on a posting, with their JSON field names.
 fn details(Posting { details, .. }: &Posting) -> impl Iterator<Item = (&'static str, Value)> {
-    // A FIX client's metadata need not be a JSON object.
+    // Metadata from a FIX client need not be a JSON object, so fall back to a string.
     let metadata = |bytes: &[u8]| {
         serde_json::from_slice(bytes).map_or_else(|_| String::from_utf8_lossy(bytes).into(), Value::Object)
     };

@@ -1,4 +1,4 @@
-//! The postings of one frame, and their causes.
+//! Derives the postings to one balance, with descriptions, from a frame's events.
 
 use crate::at::document::decimal;
 use anyhow::Context;
@@ -10,7 +10,7 @@ use wire::event::TradeSide;
 use wire::terms::{OperatorAction, Side, Transfer, TransferMode};
 use wire::{AccountId, ClOrdId, CurrencyId, Event, EventData};
 
-/// A change of the sum of a balance.
+/// A change to the total balance (available plus reserved).
 #[derive(Clone, Debug, Default)]
 pub(super) struct Posting {
     pub(super) amount: i128,
@@ -24,12 +24,13 @@ pub(super) struct Posting {
 #[derive(Debug, Default)]
 pub(super) struct PostingFinder {
     transfers: TransferTracker,
-    /// The long ids of open holds, and of the transfer whose legs are being read.
+    /// The full client ids, where they are too long for a `ClOrdId` key, of open holds and of the transfer
+    /// whose legs are being read.
     long_ids: BTreeMap<ClOrdId, String>,
 }
 
 impl PostingFinder {
-    /// The id of an event's transfer or hold, as the client has written it.
+    /// The id of an event's transfer or hold, exactly as the client sent it.
     fn id_of(&mut self, event: &Event<'_>, data: &EventData<'_>) -> Option<String> {
         let (key, is_last) = match data {
             EventData::MoneyTransferred(body) => (body.id, body.mode != TransferMode::Hold),
@@ -43,8 +44,9 @@ impl PostingFinder {
         Some(long.unwrap_or_else(|| key.to_string()))
     }
 
-    /// The postings of the last frame, which has changed the balance by `change`. Each transfer has its own, since those of a batch can
-    /// cancel out. The trades of a frame share one.
+    /// The postings of the frame just executed, which changed the total balance by `change`. Each transfer
+    /// gets its own posting, since transfers in a batch can net to zero. The remaining change becomes one
+    /// posting for all of the frame's trades.
     pub(super) fn postings(
         &mut self,
         replica: &Replica<Exchange>,
@@ -78,21 +80,23 @@ impl PostingFinder {
     }
 }
 
-/// Whether a ledger event can matter for this balance. The tracker gets no others, so that it remembers only the holds of this account.
+/// Whether a ledger event can affect this balance. Only such events are passed to the transfer tracker, so
+/// that it stores only this account's holds.
 fn concerns(data: &EventData<'_>, account: AccountId, currency: CurrencyId) -> bool {
     let (accounts, of) = match data {
         EventData::MoneyMoved(body) => ([body.account; 2], body.currency),
         EventData::MoneyTransferred(body) => ([body.debit, body.credit], body.currency),
         EventData::MoneySent(body) => ([body.debit, body.via], body.currency),
         EventData::HoldResolved(body) => ([body.debit, body.credit], body.currency),
-        // The first leg has the details of all.
+        // Accept the legs of any account, because the first leg carries the details of the whole transfer.
         EventData::LegPosted(body) => ([account; 2], body.currency),
         _ => return false,
     };
     of == currency && accounts.contains(&account)
 }
 
-/// Amount and cause of a ledger event that changes the sum of the account's balance.
+/// The signed amount and description of a ledger event, or `None` if it leaves the account's total balance
+/// unchanged.
 fn movement(
     exchange: &Exchange,
     data: &EventData<'_>,
@@ -126,7 +130,7 @@ fn movement(
     }
 }
 
-/// A trade of the account, or its change, in words.
+/// Describes a fill, bust or correction that involves the account.
 fn trade(exchange: &Exchange, data: &EventData<'_>, account: AccountId) -> Option<String> {
     let changed = |side: &TradeSide, what: &str, act: OperatorAction| {
         ({ side.account } == account).then(|| format!("trade {} was {what}{}", { side.trade }, operator(act)))

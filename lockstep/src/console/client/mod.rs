@@ -81,11 +81,12 @@ impl SessionArgs {
                 secrets::read(file)?.trim_start_matches('\u{feff}').trim_end_matches(['\n', '\r']).bytes(),
             );
         }
-        // An order is meant to outlast this command.
+        // Disable cancel on disconnect, so that orders stay in the book after this command exits.
         (config.timeout, config.cancel_on_disconnect) =
             (Duration::from_secs(self.patience), Some((CancelWhen::Never, 0)));
         let (id, gateways) = (self.id.clone().unwrap_or_else(new_id), self.gateways()?);
-        // The client logs each logon. Here an error says all that matters of them.
+        // Suppress the client's log lines about each logon. The returned error tells the user all that
+        // matters.
         let _quiet = tracing::subscriber::set_default(tracing::subscriber::NoSubscriber::default());
         tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
             let client = Client::start(config, gateways, |_| {});
@@ -98,7 +99,7 @@ impl SessionArgs {
         })
     }
 
-    /// Prints fields, without those that are null.
+    /// Prints the non-null fields on one line, as JSON or as `name=value` pairs.
     fn print(&self, fields: &[(&str, Value)]) -> anyhow::Result<()> {
         let fields = fields.iter().filter(|(_, value)| !value.is_null());
         let line = if self.json {
@@ -116,7 +117,7 @@ fn new_id() -> String {
     format!("{:016x}", rand::random::<u64>())
 }
 
-/// A decimal number in units of 10^-decimals.
+/// Parses a positive decimal string into an integer scaled by 10^`decimals`.
 fn units<T: TryFrom<i128>>(what: &str, text: &str, decimals: u8) -> anyhow::Result<T> {
     let units = fix::amount::parse(text.as_bytes(), decimals)
         .ok()
@@ -125,7 +126,7 @@ fn units<T: TryFrom<i128>>(what: &str, text: &str, decimals: u8) -> anyhow::Resu
     units.with_context(|| format!("the {what} \"{text}\" must be a number above 0 with at most {decimals} decimals, and within the limits"))
 }
 
-/// The name of a value, in lower-case words.
+/// Formats the name of an enum variant in kebab case.
 fn words(value: impl std::fmt::Debug) -> String {
     let mut words = String::new();
     for letter in format!("{value:?}").chars() {

@@ -141,7 +141,8 @@ impl OrderArgs {
     }
 }
 
-/// Returns the order after the trades that it has made at once. If its id is that of an earlier order, it is an error that names that one.
+/// Enters an order and returns its status after any immediate fills. If the id was already used, the error
+/// names the earlier order.
 async fn enter(client: &Client, order: NewOrder) -> anyhow::Result<Vec<ExecutionReport>> {
     let id = order.request_id.to_string();
     let accepted = orders(client.request(order).await?)?;

@@ -1,4 +1,5 @@
-//! `lockstep add-hosts` appends hosts with a node of each role to a configuration. The rest of the file stays as it is.
+//! `lockstep add-hosts` appends hosts with a node of each role to a configuration. The rest of the file stays
+//! as it is.
 
 use super::nodes::{nodes_of_host, write_process};
 use super::ports::PortChooser;
@@ -13,7 +14,8 @@ use std::path::PathBuf;
 /// The options of `lockstep add-hosts`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct AddHostsArgs {
-    /// The names or addresses of the new hosts, as in host-4,host-5. The cluster must have three or five afterwards.
+    /// The names or addresses of the new hosts, as in host-4,host-5. The cluster must have three or five
+    /// afterwards.
     #[arg(value_name = "HOSTS", required = true, value_delimiter = ',', value_parser = parse_host)]
     pub(super) hosts: Vec<String>,
     /// The configuration to change.

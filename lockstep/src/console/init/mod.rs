@@ -1,4 +1,5 @@
-//! `lockstep init` writes a commented `cluster.toml` of one of the three shapes, for this machine or for hosts of its own.
+//! `lockstep init` writes a commented `cluster.toml` in one of the three topologies, either for this machine
+//! or for dedicated hosts.
 
 pub(crate) mod add_hosts;
 pub(crate) mod remove_nodes;
@@ -18,11 +19,12 @@ use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// The name of the API key that is made here. `lockstep up` prints the token of no other key.
+/// The name of the API key that `init` generates. It is the only key whose token `lockstep up` prints.
 pub(crate) const KEY_NAME: &str = "first-steps";
-/// The session of that key, in `web_customer.toml` and `wallet.toml`.
+/// The CompID of the generated API key's session, as defined in `web_customer.toml` and `wallet.toml`.
 const KEY_COMP_ID: &str = "WEB1";
-/// The session with which the web node serves the API keys of the log, in `web_node.toml`.
+/// The CompID of the trusted session through which the web node serves the API keys stored in the log. It is
+/// defined in `web_node.toml`.
 const NODE_COMP_ID: &str = "NODE1";
 
 /// The options of `lockstep init`.
@@ -44,14 +46,14 @@ pub(crate) struct InitArgs {
     config: PathBuf,
 }
 
-/// What a new configuration describes.
+/// The parameters of a generated configuration.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct NewCluster<'a> {
     pub(crate) shape: Shape,
-    /// One for each process; none for this machine.
+    /// One host per process. If empty, everything runs on this machine.
     pub(crate) hosts: &'a [String],
     pub(crate) transport: Transport,
-    /// A ledger without instruments.
+    /// Whether to configure only a ledger, without instruments.
     pub(crate) is_wallet: bool,
     /// The directory of the nodes' files.
     pub(crate) data: &'a str,
@@ -74,7 +76,7 @@ impl NewCluster<'_> {
     }
 }
 
-/// Writes the configuration, and says how it is started.
+/// Writes the configuration and prints how to start the cluster.
 pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
     let InitArgs { layout: LayoutArgs { shape, transport, .. }, wallet: is_wallet, .. } = *args;
     let data = args.layout.data();
@@ -107,7 +109,7 @@ pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
     } else {
         writeln!(out, "{}", prometheus::write(&configuration, None)?)?;
         writeln!(out, "copy {file} to /etc/lockstep/cluster.toml on every host, and start there:")?;
-        // A web node with a process of its own is the last one, on the first host.
+        // Repeat the first host at the end, for a standalone web node: it is the last process and runs there.
         for (process, host) in processes.iter().zip(args.layout.hosts.iter().chain(args.layout.hosts.first()))
         {
             writeln!(out, "{host}: systemctl enable --now lockstep@{process}")?;
@@ -116,7 +118,7 @@ pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes a configuration and the API key of its web node, unless one of the files exists.
+/// Writes a configuration and its web node's API keys. Fails if either file already exists.
 pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Configuration> {
     let keys = path.with_extension("api-keys");
     let keys_name = keys.file_name().and_then(|name| name.to_str());
@@ -141,7 +143,8 @@ pub(crate) fn write(path: &Path, cluster: NewCluster<'_>) -> anyhow::Result<Conf
     Ok(configuration)
 }
 
-/// Lets the group read a secret, if its directory gives all files that group: root writes into `/etc/lockstep`, and the service reads.
+/// Makes a secret file group-readable if its directory is setgid. This lets the service read the files that
+/// root writes into `/etc/lockstep`.
 fn share_with_directory_group(file: &Path) -> std::io::Result<()> {
     const SET_GROUP_ID: u32 = 0o2000;
     let directory = std::path::absolute(file)?.with_file_name(".");

@@ -6,13 +6,14 @@ use cluster::{EngineMode, Role};
 use node::{Configuration, NodeEntry};
 use std::io::Write as _;
 
-/// Changes the file. Returns what has become of `prometheus.yml`.
+/// Removes the nodes in `gone` from the configuration file. Returns a message that says whether
+/// `prometheus.yml` was updated too.
 pub(crate) fn remove_nodes(before: &Configuration, gone: &[&NodeEntry]) -> anyhow::Result<String> {
     let (path, file) = (&before.path, before.path.display());
     let text = std::fs::read_to_string(path).with_context(|| format!("cannot read {file}"))?;
     let text = without(&text, before, gone);
     let after = Configuration::parse(path, &text)?;
-    // In place, so that the file keeps its owner and its links.
+    // Overwrite the file in place, so that it keeps its owner and its links.
     let write = || {
         let mut to = std::fs::File::options().write(true).open(path)?;
         to.write_all(text.as_bytes()).and_then(|()| to.set_len(text.len() as u64))
@@ -21,7 +22,8 @@ pub(crate) fn remove_nodes(before: &Configuration, gone: &[&NodeEntry]) -> anyho
     prometheus::write(&after, Some(before))
 }
 
-/// The text without these nodes and their processes. Another engine becomes the hot one, and other loggers keep the events, if need be.
+/// Returns `text` without the nodes in `gone` and their processes. If necessary, it marks another engine as
+/// hot and enables the event journal on other loggers.
 fn without(text: &str, before: &Configuration, gone: &[&NodeEntry]) -> String {
     let staying = |role| before.nodes_of(role).filter(|node| gone.iter().all(|other| other.id != node.id));
     let is_hot = |engine: &NodeEntry| engine.mode == EngineMode::Hot;
@@ -37,7 +39,7 @@ fn without(text: &str, before: &Configuration, gone: &[&NodeEntry]) -> String {
             table.split_inclusive('\n').filter(is_other)
         };
         if gone.iter().any(|node| node.name == name || before.process_name(node) == name) {
-            // Comments at its end are about what follows.
+            // Keep the removed table's trailing comments, since they describe the next table.
             let comments: Vec<_> = table
                 .split_inclusive('\n')
                 .rev()
@@ -56,11 +58,12 @@ fn without(text: &str, before: &Configuration, gone: &[&NodeEntry]) -> String {
     kept
 }
 
-/// The text in pieces that each begin with the header of a table.
+/// Splits TOML text before each table header.
 fn tables(text: &str) -> Vec<&str> {
     let (mut starts, mut offset) = (vec![0], 0);
     for line in text.split_inclusive('\n') {
-        // A line of an array may begin like a header, but is no document.
+        // A line inside an array can also start with `[`, but unlike a header it does not parse as a TOML
+        // document by itself.
         if line.trim_start().starts_with('[')
             && !line.contains(['"', '\''])
             && line.parse::<toml::Table>().is_ok()

@@ -1,4 +1,5 @@
-//! What `lockstep init --secure` adds: a name of its own, a cluster key, a first operator, and a password for each session.
+//! Generates what `lockstep init --secure` adds: a unique cluster name, a cluster key, a first operator, and
+//! a password for each session.
 
 use super::share_with_directory_group;
 use crate::console::operator::write_new_key;
@@ -10,12 +11,12 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use wire::OperatorName;
 
-/// The files beside the configuration, and what it says about them.
+/// The paths of the generated secret files, and the configuration snippets that refer to them.
 #[derive(Debug)]
 pub(crate) struct Secrets {
     /// The cluster's name.
     pub(super) name: String,
-    /// The line for `[network]`.
+    /// The TOML line that sets `network.key`.
     pub(super) network_key: String,
     /// The sections for the operator and the passwords.
     pub(super) sections: String,
@@ -31,7 +32,8 @@ fn write_for_nodes(path: &Path, text: &str) -> anyhow::Result<()> {
 }
 
 impl Secrets {
-    /// Writes the two keys, which the configuration needs. No file that exists is changed.
+    /// Writes the cluster key and the operator key, which must exist before the configuration is generated.
+    /// Existing files are never overwritten.
     pub(super) fn begin(config: &Path, operator: OperatorName) -> anyhow::Result<Self> {
         let [cluster_key, operator_key, credentials, passwords] =
             ["key", "operator.key", "credentials", "passwords"].map(|ending| config.with_extension(ending));
@@ -65,13 +67,14 @@ impl Secrets {
         })
     }
 
-    /// Removes the keys of a configuration that was not written, so that the command can be repeated.
+    /// Removes the keys after writing the configuration has failed, so that the command can be retried.
     pub(super) fn discard(&self) {
-        // The error that led here matters more.
+        // Ignore cleanup errors, so that the original error is the one reported.
         let _ = [&self.cluster_key, &self.operator_key].map(std::fs::remove_file);
     }
 
-    /// Writes a password for each session: into the file of the web node that uses it, or else into a file for its client.
+    /// Generates a password for each session. It goes into the web node's key file if a web node uses the
+    /// session, and otherwise into a separate file for the client.
     pub(super) fn finish(&self, configuration: &Configuration, out: &mut impl Write) -> anyhow::Result<()> {
         let created = std::fs::DirBuilder::new().mode(0o700).create(&self.passwords);
         created.with_context(|| format!("cannot create {}", self.passwords.display()))?;

@@ -1,11 +1,12 @@
-//! The probes of `lockstep check --network`, and what follows from those that have arrived. No I/O.
+//! Encodes the probes of `lockstep check --network` and evaluates those received. The module does no I/O.
 
 use std::fmt::Write as _;
 
 const MAGIC: [u8; 4] = *b"LSP1";
-/// Stands for a host that is not known.
+/// The host index in a probe that means "unknown".
 const UNKNOWN: u8 = u8::MAX;
-/// The most hosts: a probe has four bytes for each, and must fit the shortest datagram.
+/// The maximum number of hosts. A probe carries four bytes per host and must fit in the smallest datagram
+/// size.
 pub(super) const MAX_HOSTS: usize = 100;
 
 /// How a probe travels.
@@ -22,17 +23,19 @@ type Lengths = [u16; 2];
 #[derive(Debug)]
 pub(super) struct Findings {
     hosts: Vec<String>,
-    /// Learned from the first probe that is addressed to this host, so that translated addresses work too.
+    /// This host's index. It is learned from the first probe addressed to this host, which also works behind
+    /// NAT.
     own: Option<usize>,
     from: Vec<Lengths>,
     to: Vec<Lengths>,
 }
 
-/// What the network carries.
+/// What the network was found to support.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Verdict {
     pub(super) has_multicast: bool,
-    /// The longest probe that has reached all hosts, by multicast too if there is any.
+    /// The size of the largest probe exchanged with all hosts by unicast and, if multicast works, by
+    /// multicast too.
     pub(super) longest: usize,
 }
 
@@ -41,7 +44,8 @@ impl Findings {
         Self { own: None, from: vec![[0; 2]; hosts.len()], to: vec![[0; 2]; hosts.len()], hosts }
     }
 
-    /// A probe of this length for one host, or for the group. It tells the others what has arrived from them.
+    /// Builds a probe of `length` bytes for the host `to`, or for the multicast group if `None`. The probe
+    /// also reports what this host has received from each of the others.
     pub(super) fn probe(&self, to: Option<usize>, length: usize) -> Vec<u8> {
         let number = |host: Option<usize>| host.and_then(|host| u8::try_from(host).ok()).unwrap_or(UNKNOWN);
         let mut bytes = [&MAGIC[..], &[number(self.own), number(to)]].concat();
@@ -65,7 +69,7 @@ impl Findings {
         }
     }
 
-    /// The hosts whose links count: the others, or this one if there is no other.
+    /// The hosts to evaluate: all other hosts, or this one if it is the only host.
     fn links(&self) -> impl Iterator<Item = usize> {
         (0..self.hosts.len()).filter(|host| self.own != Some(*host) || self.hosts.len() == 1)
     }
@@ -74,7 +78,7 @@ impl Findings {
         self.from[host][way as usize].min(self.to[host][way as usize])
     }
 
-    /// The hosts with which nothing was exchanged.
+    /// The hosts with which unicast probes have not passed in both directions.
     pub(super) fn silent(&self) -> Vec<&str> {
         self.links()
             .filter(|host| self.both_ways(*host, Way::Unicast) == 0)
@@ -114,7 +118,8 @@ impl Findings {
 mod tests {
     use super::*;
 
-    /// What the first of three hosts finds in a network that passes probes by this rule: way, sender, receiver and length.
+    /// Simulates three hosts and returns the first one's findings. `passes(way, sender, receiver, length)`
+    /// decides whether a probe is delivered.
     fn find(passes: impl Fn(Way, usize, usize, usize) -> bool) -> Findings {
         let mut hosts = [(); 3].map(|()| Findings::new(["a", "b", "c"].map(str::to_owned).to_vec()));
         for round in 0..4 * 9 {

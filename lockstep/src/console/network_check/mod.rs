@@ -1,5 +1,6 @@
-//! `lockstep check --network`, run on all hosts at once: they send each other probes by unicast and by multicast, and each says what
-//! arrived and which transport to choose. A running cluster is not disturbed, since the probes have ports of their own.
+//! `lockstep check --network` is run on all hosts at once. They exchange unicast and multicast probes, and
+//! each reports what arrived and which transport to choose. The probes use separate ports, so they do not
+//! disturb a running cluster.
 
 mod findings;
 
@@ -15,15 +16,16 @@ use wire::Nanos;
 const INTERVAL: Duration = Duration::from_millis(100);
 /// How long probes are sent after all hosts have answered, so that the others finish too.
 const LINGER: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// Lengths that are tried beside `max_datagram`: for Ethernet, common tunnels, and the least that is allowed.
+/// The datagram sizes to probe in addition to `max_datagram`: those for Ethernet and common tunnels, and the
+/// allowed minimum.
 const LENGTHS: [usize; 5] = [1_472, 1_422, 1_372, 1_232, 512];
-/// The most reads of a socket between two rounds of probes.
+/// The maximum number of reads per socket between rounds of probes.
 const MAX_READS: usize = 1_000;
 
-/// Probes the network for at most `patience`, and prints the result.
+/// Probes the network for at most `patience` and prints the result.
 ///
 /// # Errors
-/// A host did not answer, or the configuration needs what the network does not carry.
+/// A host did not respond, or the network does not support the configured transport or datagram size.
 pub(crate) fn check(configuration: &Configuration, patience: Nanos) -> anyhow::Result<()> {
     let mut hosts: Vec<&NodeEntry> = Vec::new();
     for node in &configuration.nodes {
@@ -90,7 +92,7 @@ fn probe(
     let group = SocketAddrV4::new(*configuration.streams.status.ip(), port - 1);
     let mut socket =
         DatagramSocket::bind(SocketAddrV4::new(own, port), &options).context("cannot receive probes")?;
-    // A host that cannot join has no multicast.
+    // Failing to join the group is not an error. It just means that this host has no multicast.
     let mut member = DatagramSocket::join(group, &options).ok();
 
     let mut findings = Findings::new(hosts.iter().map(|node| configuration.host_of(node)).collect());
@@ -103,7 +105,7 @@ fn probe(
             .map(|(at, node)| (Some(at), SocketAddrV4::new(*node.address.ip(), port)));
         for (host, address) in each.chain([(None, group)]) {
             for length in lengths {
-                // One that is too long for the interface counts as lost.
+                // Ignore send errors: a probe that is too large for the interface simply counts as lost.
                 let _ = socket.send_to(&findings.probe(host, *length), SocketAddr::V4(address));
             }
         }

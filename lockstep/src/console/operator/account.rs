@@ -1,5 +1,5 @@
-//! `lockstep account`, `move-account` and `ledger-rights`: what accounts and participants may do in the ledger, and in which cluster an
-//! account is.
+//! `lockstep account`, `move-account` and `ledger-rights`, which set a ledger account's status, move it to
+//! another cluster, and set a participant's ledger rights.
 
 use super::commands::ToCommands;
 use anyhow::{anyhow, ensure};
@@ -14,7 +14,8 @@ use wire::extra::SetLedgerRights;
 use wire::terms::{AccountStatus, OperatorAction, Overdraft};
 use wire::{AccountId, AccountName, AttachmentBuffer, ParticipantId};
 
-/// An account on the command line. Digits are a number, since no name consists of digits alone.
+/// An account argument on the command line. An all-digit value is an account number, which is unambiguous
+/// because names cannot be all digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Account {
     Number(AccountId),
@@ -36,7 +37,8 @@ impl FromStr for Account {
 }
 
 impl Account {
-    /// The number for the body of a command, and the attachments that name the account instead.
+    /// Returns the account id and attachments for a command. A named account is sent as id 0 with the name
+    /// attached.
     pub(super) fn in_command(self) -> (AccountId, AttachmentBuffer) {
         match self {
             Self::Number(number) => (number, AttachmentBuffer::default()),
@@ -125,7 +127,8 @@ pub(crate) struct LedgerRightsArgs {
     /// It may open transit accounts, whose names begin with `to-`. For the participant of the coordinators.
     #[arg(long)]
     coordinate: bool,
-    /// It may pay from the accounts of all other participants, and read them. For the participant of the payment service.
+    /// It may pay from the accounts of all other participants, and read them. For the participant of the
+    /// payment service.
     #[arg(long)]
     custody: bool,
 }

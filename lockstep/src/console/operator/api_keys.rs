@@ -1,4 +1,5 @@
-//! `lockstep create-key`, `revoke-key` and `trust`: API keys in the log, and the sessions of web nodes that act for them.
+//! `lockstep create-key`, `revoke-key` and `trust`, which manage the API keys stored in the log and the web
+//! node sessions that may act on their behalf.
 
 use super::commands::{ToCommands, session};
 use anyhow::{Context, ensure};
@@ -15,7 +16,8 @@ use wire::{Nanos, ParticipantId, SessionId};
 pub(crate) struct CreateKeyArgs {
     /// The number of the participant that owns it.
     participant: u32,
-    /// What it may do, with commas: read, trade, transfer (between own accounts), withdraw (also to others), manage (status and limits of accounts), keys (create and revoke keys).
+    /// What it may do, with commas: read, trade, transfer (between own accounts), withdraw (also to others),
+    /// manage (status and limits of accounts), keys (create and revoke keys).
     #[arg(long, value_name = "SCOPES", value_parser = scopes)]
     may: Scopes,
     /// When it expires: a date, such as 2030-01-31 (0:00 UTC), or a time, such as 2030-01-31T18:00:00Z.
@@ -29,7 +31,7 @@ fn scopes(text: &str) -> Result<Scopes, String> {
         let found = Scopes::NAMED.into_iter().find(|(name, _)| name.eq_ignore_ascii_case(word));
         all = all.with(found.ok_or_else(|| format!("{word:?} is none of {}", Scopes::ALL))?.1);
     }
-    // Alone it would allow nothing.
+    // `withdraw` has no effect without `transfer`, so add that implicitly.
     Ok(if all.includes(Scopes::WITHDRAW) { all.with(Scopes::TRANSFER) } else { all })
 }
 
@@ -83,7 +85,8 @@ pub(crate) struct TrustArgs {
     /// The session, by its CompID.
     #[arg(value_name = "COMPID")]
     comp_id: String,
-    /// The hash of its token, as the web node logs it at its start. Not needed where the node's key file can be read.
+    /// The hash of its token, as the web node logs it at its start. Not needed where the node's key file can
+    /// be read.
     #[arg(long, value_name = "HASH", value_parser = token_hash, conflicts_with = "end")]
     token_hash: Option<TokenHash>,
     /// The session is no longer trusted.

@@ -1,4 +1,4 @@
-//! What the console checks before it sends a command: that the cluster's rules and nodes can execute it.
+//! Checks, before a command is sent, that the cluster's rules version and nodes can execute it.
 
 use super::ExchangeClient as _;
 use super::InstructionClient;
@@ -8,10 +8,11 @@ use cluster::AdminCommand;
 use std::io::Write;
 use wire::{AnyCommand, Command, ExtraCommand, Nanos, Rules};
 
-/// How long to receive status messages before the nodes' rules are checked: each node reports them once a second.
+/// How long to collect status reports before checking which rules versions the nodes support. Each node
+/// reports that at least once a second.
 const STATUS_TIME: Nanos = Nanos::from_millis(2_500);
 
-/// An error if the cluster cannot execute one of these commands.
+/// Fails if the cluster cannot execute one of `commands`.
 pub(super) fn check(
     commands: &[AdminCommand],
     client: &mut InstructionClient,
@@ -50,7 +51,7 @@ pub(super) fn check(
     commands.iter().try_for_each(|order| check_command(order, client))
 }
 
-/// Refuses a command by what the nodes have reported.
+/// Runs the command-specific checks that depend on the nodes' status reports.
 fn check_command(order: &AdminCommand, client: &InstructionClient) -> anyhow::Result<()> {
     match order.any_command()? {
         AnyCommand::Base(Command::RaiseLimit(body)) => RaiseLimitArgs::of(body).check(client),

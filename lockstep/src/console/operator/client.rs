@@ -7,22 +7,24 @@ use std::io::Write;
 use wire::customers::Receipt;
 use wire::{Nanos, Rules};
 
-/// Engines report the active rules twice a second.
+/// How long to wait for the active rules version, which engines report about twice a second.
 const RULES_TIMEOUT: Nanos = Nanos::SECOND;
 
-/// What a client does only for an exchange.
+/// The exchange-specific extensions of `InstructionClient`.
 pub(super) trait ExchangeClient {
-    /// Completes the configuration with what operators have listed at run time. False if no logger answers.
+    /// Adds the instruments and currencies that were listed at run time to the loaded configuration. Returns
+    /// false if no logger responds.
     fn add_listed(&mut self) -> bool;
 
-    /// Adds the operator to a command whose body names none, for the audit trail. One for a second operator gets a receipt in any case, so
-    /// that it can carry the approval.
+    /// Attaches a receipt with the operator's name and reason if the command's body has no field for them,
+    /// for the audit trail. A command handed over to a second operator always gets a receipt, so that it can
+    /// carry the approval.
     fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand>;
 
-    /// The supplement of the hot engine, once it has sent one.
+    /// The hot engine's status supplement, once it has sent one.
     fn hot_supplement(&self) -> Option<&Supplement>;
 
-    /// The rules under which the cluster runs; `None` until the hot engine has reported them.
+    /// The cluster's active rules version, or `None` until the hot engine has reported it.
     fn active_rules(&self) -> Option<Rules>;
 
     /// Sends a command, and shows its result.

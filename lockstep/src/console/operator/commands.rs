@@ -1,4 +1,4 @@
-//! The commands of the log that only operators give.
+//! The console subcommands that submit operator-only commands to the log.
 
 use super::ExchangeClient as _;
 use super::account::{AccountArgs, LedgerRightsArgs, MoveAccountArgs};
@@ -37,13 +37,15 @@ pub(crate) struct WithIdentity<T: clap::Args> {
 /// The commands to the exchange. The log records each with the operator's name and reason.
 #[derive(clap::Subcommand)]
 pub(crate) enum ExchangeCommand {
-    /// Halts trading until `lockstep phase` lifts the halt: no order is entered or matched, but cancels are accepted.
+    /// Halts trading until `lockstep phase` lifts the halt: no order is entered or matched, but cancels are
+    /// accepted.
     Halt(WithIdentity<HaltArgs>),
     /// Sets the trading phase of an instrument, or of all.
     Phase(WithIdentity<PhaseArgs>),
     /// Deposits money or shares into an account. With the same `--id` a deposit of money is executed once.
     Deposit(WithIdentity<TransferArgs>),
-    /// Withdraws money or shares from an account. With the same `--id` a withdrawal of money is executed once.
+    /// Withdraws money or shares from an account. With the same `--id` a withdrawal of money is executed
+    /// once.
     Withdraw(WithIdentity<TransferArgs>),
     /// Busts a trade.
     Bust(WithIdentity<BustArgs>),
@@ -53,11 +55,14 @@ pub(crate) enum ExchangeCommand {
     Cancel(WithIdentity<CancelArgs>),
     /// Stops a participant (kill switch), allows it to trade again, or sets the state of its verification.
     Participant(WithIdentity<ParticipantArgs>),
-    /// Sets what an account of the ledger may do with its money: both its status, and whether it may go below zero.
+    /// Sets what an account of the ledger may do with its money: both its status, and whether it may go below
+    /// zero.
     Account(WithIdentity<AccountArgs>),
-    /// Moves an account of the ledger to another cluster, and shows what is still here. Can be repeated at any time.
+    /// Moves an account of the ledger to another cluster, and shows what is still here. Can be repeated at
+    /// any time.
     MoveAccount(WithIdentity<MoveAccountArgs>),
-    /// Sets a participant's rights in the ledger: credit limits and transit accounts. Rights that are not named are revoked.
+    /// Sets a participant's rights in the ledger: credit limits and transit accounts. Rights that are not
+    /// named are revoked.
     LedgerRights(WithIdentity<LedgerRightsArgs>),
     /// Creates an API key and shows its token. It works at once at every web node with a trusted session.
     CreateKey(WithIdentity<CreateKeyArgs>),
@@ -65,29 +70,37 @@ pub(crate) enum ExchangeCommand {
     RevokeKey(WithIdentity<RevokeKeyArgs>),
     /// Lets a web node's session act for all API keys.
     Trust(WithIdentity<TrustArgs>),
-    /// Shows how full the limits of the exchange are. With an account: sets its limits and permissions to those of the configuration.
+    /// Shows how full the limits of the exchange are. With an account: sets its limits and permissions to
+    /// those of the configuration.
     Limits(LimitsArgs),
     /// Raises a limit of the exchange while it runs. It cannot be lowered again.
     RaiseLimit(WithIdentity<RaiseLimitArgs>),
-    /// Sets an instrument's bands, collar, corridors, auction settings and lead market maker to those of the configuration. The reference price stays.
+    /// Sets an instrument's bands, collar, corridors, auction settings and lead market maker to those of the
+    /// configuration. The reference price stays.
     Bands(WithIdentity<BandsArgs>),
-    /// Sets the reference price of an instrument, from which its collar and corridors are measured until the next trade.
+    /// Sets the reference price of an instrument, from which its collar and corridors are measured until the
+    /// next trade.
     Reference(WithIdentity<ReferenceArgs>),
-    /// Sets an instrument's ticks, lot and fees to those of the configuration, or delists it. Open orders keep their prices and fees.
+    /// Sets an instrument's ticks, lot and fees to those of the configuration, or delists it. Open orders
+    /// keep their prices and fees.
     Market(WithIdentity<MarketArgs>),
     /// Sets the tier of a participant's new orders in every fee schedule.
     FeeTier(WithIdentity<FeeTierArgs>),
     /// Pays money of the house account `fees` into an account. With the same `--id` it is executed once.
     PayFees(WithIdentity<TransferArgs>),
-    /// Adds an entry of the configuration to the exchange: an instrument, a participant, an account, a session or a currency.
+    /// Adds an entry of the configuration to the exchange: an instrument, a participant, an account, a
+    /// session or a currency.
     Define(WithIdentity<DefineArgs>),
     /// Resets both sequence numbers of a session to 1, and logs its client out.
     ResetSession(WithIdentity<SessionArgs>),
-    /// Ends the trading day: day volumes restart at zero, and the ClOrdIDs of finished orders can be used again.
+    /// Ends the trading day: day volumes restart at zero, and the ClOrdIDs of finished orders can be used
+    /// again.
     EndDay(WithIdentity<NoArgs>),
-    /// Switches the exchange to later rules. This is rejected unless all running nodes know them, and cannot be undone.
+    /// Switches the exchange to later rules. This is rejected unless all running nodes know them, and cannot
+    /// be undone.
     Rules(WithIdentity<RulesArgs>),
-    /// Resets the time of the log to the present, after wrong clocks have moved it ahead. Correct the clocks first.
+    /// Resets the time of the log to the present, after wrong clocks have moved it ahead. Correct the clocks
+    /// first.
     ResetTime(WithIdentity<NoArgs>),
 }
 
@@ -131,9 +144,10 @@ impl ExchangeCommand {
     }
 }
 
-/// Arguments that stand for commands of the log.
+/// Command-line arguments that translate into commands for the log.
 pub(crate) trait ToCommands: clap::Args {
-    /// The commands in order. The configuration resolves names.
+    /// Builds the commands in the order in which they must be sent. Names are resolved through
+    /// `configuration`.
     fn commands(
         &self,
         configuration: &Configuration,
@@ -159,7 +173,8 @@ impl<T: clap::Args> WithIdentity<T> {
         let Self { what, identity, target } = self;
         let mut client = InstructionClient::open(&exchange_schema::ExchangeSchema, target)?;
         let commands = commands(what, &mut client, identity).or_else(|error| {
-            // The log may have an instrument or a currency that the file lacks. Reading it takes a while.
+            // An unknown instrument or currency may have been listed at run time. Fetching those from the log
+            // is slow, so do it only now, and retry.
             let is_unlisted = format!("{error:#}").contains(" lists no instrument ");
             if is_unlisted && client.add_listed() {
                 commands(what, &mut client, identity)
@@ -189,7 +204,8 @@ impl<T: clap::Args> WithIdentity<T> {
 }
 
 /// An instrument, or all.
-// This is no required group, since clap would show it before the other positional arguments in the usage, but parse it after them.
+// This is deliberately not a required clap group. Clap would show such a group before the other positional
+// arguments in the usage line, but parse it after them.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Instruments {
     /// The instrument's symbol, unless `--all` is given.
@@ -450,7 +466,8 @@ impl ToCommands for ParticipantArgs {
 pub(crate) struct BandsArgs {
     /// The instrument's symbol.
     symbol: String,
-    /// Switch its corridors, extensions and random ends off. Without this they stay if the configuration has none.
+    /// Switch its corridors, extensions and random ends off. Without this they stay if the configuration has
+    /// none.
     #[arg(long)]
     no_corridors: bool,
 }
@@ -462,7 +479,7 @@ impl ToCommands for BandsArgs {
         act: OperatorAction,
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let &InstrumentTerms { instrument, bands, lead, .. } = instrument(configuration, &self.symbol)?;
-        // 0 keeps the reference price, which trades have moved.
+        // Send 0 to keep the current reference price, which trades have moved away from the configured one.
         let bands = Bands { reference: Price(0), ..bands };
         let bands = SetBands { instrument, reserved: [0; 4], bands, act };
         let configured = configuration.extensions.price_controls.get(&instrument).copied();
@@ -552,7 +569,8 @@ impl ToCommands for DefineArgs {
     }
 }
 
-/// The entries of the configuration that match, as commands.
+/// Converts the configuration's founding commands that match `wanted` into operator commands. Fails if none
+/// match.
 pub(super) fn configured_commands(
     configuration: &Configuration,
     act: OperatorAction,

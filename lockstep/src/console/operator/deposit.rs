@@ -12,7 +12,8 @@ use wire::market::HouseFees;
 use wire::terms::Transfer;
 use wire::{ClOrdId, CommandKind, Nanos, Rules};
 
-/// How long an instruction for another operator waits for the cluster's rules. It can be written while the cluster is down.
+/// With `--hand-over`, how long to wait for the cluster's rules version before continuing without it. This
+/// allows writing the instruction while the cluster is down.
 const HAND_OVER_WAIT: Nanos = Nanos::from_millis(2_500);
 
 /// The arguments of both commands.
@@ -24,8 +25,8 @@ pub(crate) struct TransferArgs {
     amount: String,
     /// The currency's code, or the instrument's symbol.
     of: String,
-    /// An id for money, such as the bank's reference (rules 6). The command is executed once under it, so it can be repeated when its
-    /// outcome is unknown. By default an id is generated and printed.
+    /// An id for money, such as the bank's reference (rules 6). The command is executed once under it, so it
+    /// can be repeated when its outcome is unknown. By default an id is generated and printed.
     #[arg(long, value_name = "ID", value_parser = id)]
     id: Option<String>,
 }
@@ -35,7 +36,7 @@ fn id(text: &str) -> Result<String, String> {
 }
 
 impl TransferArgs {
-    /// A deposit whose money comes from the house account `fees`.
+    /// Builds a deposit that is funded from the house account `fees`.
     pub(super) fn fee_payment(
         &self,
         client: &mut InstructionClient,
@@ -81,7 +82,9 @@ impl TransferArgs {
     }
 }
 
-/// A new id; `None` if the cluster's rules have no such ids. It is printed before anything is sent, since the console may die after that.
+/// Generates an idempotency key, or returns `None` if the active rules version is unknown or does not support
+/// one. The key is printed before anything is sent, so that the operator can retry safely if the console
+/// dies.
 fn generate_id(client: &mut InstructionClient, identity: &Identity) -> anyhow::Result<Option<String>> {
     let until = identity.hand_over.as_ref().map(|_| client.monitor.now().saturating_add(HAND_OVER_WAIT));
     while client.hot_supplement().is_none() && until.is_none_or(|until| client.monitor.now() < until) {

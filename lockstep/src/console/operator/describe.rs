@@ -1,5 +1,5 @@
-//! Operators' commands and their results as text. The log's format has money in its smallest units; here it has its decimals and its
-//! currency, as the operator has typed it.
+//! Formats operator commands and their results for display. The generic log formatter shows money in its
+//! smallest unit, whereas this module shows decimals and the currency, as the operator typed them.
 
 use anyhow::{Context, bail};
 use cluster::AdminCommand;
@@ -18,7 +18,7 @@ use wire::{CurrencyCode, InstrumentId, ParticipantId, SessionId, TradeId};
 
 const LINES_PER_WRITE: usize = 1_000;
 
-/// The names in the configuration.
+/// Resolves ids to names using the configuration file.
 struct Configured<'a>(&'a Configuration);
 
 impl Names for Configured<'_> {
@@ -55,21 +55,22 @@ fn money(amount: Money, currency: CurrencyId, configuration: &Configuration) -> 
     }
 }
 
-/// The account as the command with these attachments names it.
+/// Formats an account by its name if the command has one attached, and by its number otherwise.
 fn account(number: AccountId, attached: Attachments<'_>) -> String {
     attached
         .value()
         .map_or_else(|| format!("account {number}"), |NamedAccount { name }| format!("account {name:?}"))
 }
 
-/// A deposit or withdrawal; `None` for other commands.
+/// Describes a deposit or withdrawal. Returns `None` for other commands.
 fn movement(
     command: &AnyCommand<'_>,
     attached: Attachments<'_>,
     configuration: &Configuration,
 ) -> Option<String> {
     let AnyCommand::Base(Command::MoveMoney(body)) = command else { return None };
-    // The words below are those of money that comes from outside.
+    // Skip payments from the house fee account, since the wording below suits only external deposits and
+    // withdrawals.
     attached.value::<HouseFees>().is_none().then_some(())?;
     let (verb, preposition) =
         if body.direction == Transfer::Deposit { ("deposit", "into") } else { ("withdraw", "from") };
@@ -82,7 +83,7 @@ fn movement(
     ))
 }
 
-/// A command that is not sent yet.
+/// Describes a command before it is sent.
 pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> anyhow::Result<String> {
     let (command, attached) = (order.any_command()?, order.parts().1);
     Ok(movement(&command, attached, configuration).unwrap_or_else(|| {
@@ -93,7 +94,7 @@ pub(super) fn command(order: &AdminCommand, configuration: &Configuration) -> an
     }))
 }
 
-/// The committed frame of a command.
+/// Describes the committed frame of a command.
 fn frame(bytes: &[u8], configuration: &Configuration) -> anyhow::Result<String> {
     let frame = Frame::read(bytes).context("a logger's frame cannot be read")?;
     Ok(match movement(&frame.any_command()?, frame.attachments(), configuration) {
@@ -104,8 +105,8 @@ fn frame(bytes: &[u8], configuration: &Configuration) -> anyhow::Result<String> 
     })
 }
 
-/// Prints a frame and its events. If the exchange has rejected the command, there is only an error; a repeated deposit or withdrawal is
-/// none.
+/// Prints a committed command and its events. If the exchange rejected the command, prints nothing and
+/// returns an error. An idempotent retry of a deposit or withdrawal is not an error.
 pub(super) fn result(
     frame: &[u8],
     events: &[Vec<u8>],
@@ -173,7 +174,8 @@ pub(super) fn result(
             },
         };
         lines.push(line);
-        // A rejection is the first event of its command. One that cancels a large book has millions.
+        // Print in batches, since cancelling a large book produces millions of events. A rejection is always
+        // a command's first event, so nothing is printed before one.
         if lines.len() == LINES_PER_WRITE {
             writeln!(out, "{}", lines.join("\n"))?;
             lines.clear();

@@ -1,4 +1,5 @@
-//! `lockstep limits` and `lockstep raise-limit`: how full the limits of the exchange are, and more room while it runs.
+//! `lockstep limits` shows the utilization of the exchange's capacity limits, and `lockstep raise-limit`
+//! raises one at run time.
 
 use super::commands::{ToCommands, WithIdentity, configured_commands};
 use super::{ClusterArgs, Identity, InstructionClient, name, why};
@@ -41,7 +42,8 @@ pub(crate) struct LimitsArgs {
     /// The operator's key, made by `lockstep operator`. Required if the configuration lists operators.
     #[arg(long, value_name = "FILE", requires = "account")]
     key: Option<PathBuf>,
-    /// Write the instruction into this file instead of sending it. A second operator can `lockstep approve` it within a day.
+    /// Write the instruction into this file instead of sending it. A second operator can `lockstep approve`
+    /// it within a day.
     #[arg(long, value_name = "FILE", requires = "account")]
     hand_over: Option<PathBuf>,
     /// Do not ask for a confirmation.
@@ -63,7 +65,7 @@ impl LimitsArgs {
         }
     }
 
-    /// Shows how full the limits of the exchange are.
+    /// Prints the utilization of the exchange's limits.
     fn show(&self) -> anyhow::Result<()> {
         let usage = limits_of_cluster(&Configuration::load(&self.target.config)?, self.target.interface)?;
         if self.json {
@@ -84,7 +86,7 @@ impl LimitsArgs {
     }
 }
 
-/// How full the limits are, as the hot engine of a running cluster reports it, or any other if none is hot.
+/// Fetches the limit utilization from the hot engine, or from any engine if none is hot.
 fn limits_of_cluster(
     configuration: &Configuration,
     interface: Option<Ipv4Addr>,
@@ -198,7 +200,8 @@ impl RaiseLimitArgs {
         Self { limit: command.limit, value: command.value }
     }
 
-    /// An error if the limit is not raised by this, or if an engine may lack the memory: it would end at this command after every start.
+    /// Fails if the new value does not exceed the current one, or if an engine might lack the memory for it.
+    /// Such an engine would crash on this command after every restart.
     pub(super) fn check(&self, client: &InstructionClient) -> anyhow::Result<()> {
         let (board, configuration) = (&client.monitor.board, client.configuration());
         let silent = configuration.nodes_of(Role::Engine).filter(|node| board.supplement(node.id).is_none());
@@ -230,7 +233,7 @@ impl RaiseLimitArgs {
         let before = limits.memory();
         limits.set(self.limit, self.value);
         let more = limits.memory().saturating_sub(before);
-        // Engines of one host share its memory.
+        // Sum the requirement per host, since engines on the same host share its memory.
         let mut hosts: BTreeMap<Ipv4Addr, (u64, u64)> = BTreeMap::new();
         for (host, free) in free {
             let Some(free) = free else { continue };
@@ -268,7 +271,7 @@ mod tests {
         };
         assert!(raise(1_000, &[]).is_err_and(|why| why.contains("names is 1000 already")));
         assert_eq!(raise(1_000_000, &[(1, None), (2, Some(1 << 30))]), Ok(()));
-        // 96 bytes each.
+        // Each id takes 96 bytes.
         let refused = raise(1_000_000, &[(1, Some(1 << 30)), (2, Some(150 << 20)), (2, Some(150 << 20))]);
         assert!(refused.is_err_and(|why| why.contains("182 MiB more at 10.0.0.2, where 150 MiB are free")));
     }

@@ -13,7 +13,8 @@ use wire::{AttachmentBuffer, ParticipantId};
 pub(crate) struct MarketArgs {
     /// The instrument's symbol.
     symbol: String,
-    /// Only cancel its orders and close it. Without this option a delisted instrument is listed again, and stays closed until its next phase.
+    /// Only cancel its orders and close it. Without this option a delisted instrument is listed again, and
+    /// stays closed until its next phase.
     #[arg(long)]
     delist: bool,
     /// Only set the lowest value of an order; 0 for none.

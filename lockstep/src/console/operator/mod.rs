@@ -1,4 +1,5 @@
-//! The commands of operators: each is an instruction with the operator's name and reason, and possibly a signature.
+//! The commands of operators: each is an instruction with the operator's name and reason, and possibly a
+//! signature.
 //!
 //! | module | what it holds |
 //! |---|---|

@@ -1,4 +1,5 @@
-//! `lockstep remove-host`: takes the votes of hosts through the control log, and then has them removed from the configuration.
+//! `lockstep remove-host`: removes the hosts' loggers and supervisors from the voting membership through the
+//! supervisors' Raft log, and then removes the hosts from the configuration file.
 
 use super::{ClusterArgs, Identity, InstructionClient, nodes};
 use crate::console::init::remove_nodes::remove_nodes;
@@ -10,8 +11,8 @@ use std::io::Write;
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct RemoveHostArgs {
-    /// The hosts, by the names of their processes or by their addresses, as in host-4,host-5. They may be dead already. The name of a
-    /// logger or supervisor stands for that node alone.
+    /// The hosts, by the names of their processes or by their addresses, as in host-4,host-5. They may be
+    /// dead already. The name of a logger or supervisor stands for that node alone.
     #[arg(value_name = "HOSTS", required = true, value_delimiter = ',')]
     hosts: Vec<String>,
     #[command(flatten)]
@@ -48,7 +49,7 @@ impl RemoveHostArgs {
             self.identity.confirm("Do it?")?;
         }
         for node in leaving {
-            // Each gets the whole patience.
+            // Open a new client for each removal, so that each gets the full `--patience` timeout.
             let (mut client, operation) = (
                 InstructionClient::open(&exchange_schema::ExchangeSchema, &self.target)?,
                 NodeOperation::Remove(node.id),
@@ -64,7 +65,7 @@ impl RemoveHostArgs {
         change_file(&configuration, &voters, &mut out)
     }
 
-    /// The loggers and supervisors that were named.
+    /// Resolves the command's arguments to the loggers and supervisors to remove.
     fn named<'a>(&self, configuration: &'a Configuration) -> anyhow::Result<Vec<&'a NodeEntry>> {
         let is_called = |node: &NodeEntry, name: &String| {
             [&*node.name, configuration.process_name(node), &configuration.host_label(node)]
@@ -82,7 +83,8 @@ impl RemoveHostArgs {
     }
 }
 
-/// The voters, once it is certain that every supervisor that runs can read the record of a removal.
+/// Returns the current voters, after checking that every running supervisor's release can read a removal
+/// record.
 fn known_voters(client: &mut InstructionClient) -> anyhow::Result<Voters> {
     let until = client.monitor.now().saturating_add(wire::Nanos::SECOND);
     while client.monitor.now() < until || client.monitor.board.voters().is_none() {
@@ -100,7 +102,7 @@ fn known_voters(client: &mut InstructionClient) -> anyhow::Result<Voters> {
     board.voters().cloned().context("no supervisor leads")
 }
 
-/// Removes the hosts from the file on which no node votes any more.
+/// Removes from the configuration file those hosts whose voters have all been removed.
 fn change_file(configuration: &Configuration, voters: &Voters, out: &mut impl Write) -> anyhow::Result<()> {
     let has_left = |node: &NodeEntry| voters.removed.contains(&node.id) && !voters.contains(node.id);
     let is_gone = |node: &&NodeEntry| {

@@ -1,4 +1,4 @@
-//! What the commands need of an application.
+//! The interface through which the generic console commands use an application, such as the exchange.
 
 use crate::up::Welcome;
 use app::Agenda;
@@ -7,38 +7,38 @@ use engine_state::Replayer;
 use node::{Configuration, Service, Started};
 use std::path::{Path, PathBuf};
 
-/// Gives each role its part of an application.
+/// Supplies the application-specific part of each role.
 pub trait Application: Sync {
-    /// Its messages.
+    /// The schema of the application's messages.
     fn schema(&self) -> &'static dyn Schema;
 
-    /// What its sequencers stamp by themselves.
+    /// The source of the commands that sequencers generate on their own.
     fn agenda(&self, configuration: &Configuration) -> Box<dyn Agenda>;
 
-    /// Computes its events from a log.
+    /// Creates a replayer that recomputes the application's events from a log.
     fn replayer(&self, configuration: &Configuration) -> Replayer;
 
-    /// `gateway::open` with its frontend.
+    /// Calls `gateway::open` with the application's frontend.
     fn open_gateway(&self, started: &Started) -> anyhow::Result<Box<dyn Service>>;
 
-    /// `engine::open_machine` with its machine.
+    /// Calls `engine::open_machine` with the application's state machine.
     fn open_engine(&self, started: &Started) -> anyhow::Result<Box<dyn Service>>;
 
-    /// `engine::run_machine` with its machine.
+    /// Calls `engine::run_machine` with the application's state machine.
     fn run_engine(&self, started: &Started) -> anyhow::Result<()>;
 
     /// Runs a node of a role outside the core until it is asked to stop.
     fn run_follower(&self, started: &Started) -> anyhow::Result<()>;
 
-    /// The program that runs its nodes, or the directory of those of the exchange.
+    /// The executable that runs the application's nodes or, for the exchange, the directory of its binaries.
     fn binaries(&self) -> anyhow::Result<PathBuf>;
 
     /// Writes the configuration of a development cluster, whose files are in `data`.
     fn write_development(&self, path: &Path, data: &str) -> anyhow::Result<Configuration>;
 
-    /// What `up` suggests to try.
+    /// The getting-started suggestions that `up` prints.
     fn welcome(&self, configuration: &Configuration, path: &Path) -> Option<Welcome>;
 
-    /// What is lost with the frames after a restored history.
+    /// The warning that tells the operator what is lost when a restore discards the frames after the backup.
     fn restore_warning(&self) -> &'static str;
 }

@@ -49,10 +49,12 @@ pub struct RestoreArgs {
     /// A backup (a directory, or s3://bucket/folder), the directory of the archive, or that of a logger.
     #[arg(long, value_name = "PLACE")]
     from: String,
-    /// The last frame to restore, by its number or by a time in UTC, as in 2026-12-19T14:30:00Z. By default the last one there is.
+    /// The last frame to restore, by its number or by a time in UTC, as in 2026-12-19T14:30:00Z. By default
+    /// the last one there is.
     #[arg(long, value_name = "FRAME|TIME", value_parser = parse_until)]
     until: Option<Until>,
-    /// Restore, and accept the loss of all that came later. Without it the source is checked, and nothing is changed.
+    /// Restore, and accept the loss of all that came later. Without it the source is checked, and nothing is
+    /// changed.
     #[arg(long)]
     accept_loss: bool,
     /// The logger that gets the log. By default each one whose address is on this host.
@@ -77,7 +79,8 @@ impl RestoreArgs {
         let target = Target { configuration: &configuration, loggers: &loggers, interface: self.interface };
         if self.accept_loss {
             target.check_stopped()?;
-            // So that a download can be continued. If this fails, the restore says so below.
+            // Create the data directory now, so that an interrupted download can be resumed from it. If this
+            // fails, the restore below reports the error.
             let _ = std::fs::create_dir_all(&configuration.data);
         }
         let downloaded =

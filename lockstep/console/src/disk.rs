@@ -1,5 +1,5 @@
-//! `lockstep disk` shows what the files of all nodes take, how fast they grow, and when each disk is full: of a running cluster
-//! by the status of its nodes, or of a directory.
+//! `lockstep disk` shows each node's disk usage and growth rate, and when each disk will be full. It uses
+//! either the status reports of a running cluster or a scan of a local directory.
 
 use anyhow::{Context, ensure};
 use cluster::Schema;
@@ -17,16 +17,18 @@ use wire::Nanos;
 
 /// How long to wait for the status of each node.
 const STATUS_TIMEOUT: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// A disk that lasts longer is not full in any foreseeable time.
+/// Forecasts beyond this many days are shown as "> 10 years".
 const MAX_SHOWN_DAYS: f64 = 3_650.0;
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct DiskArgs {
-    /// The directory of a node, or the one with those of all nodes, such as data; by default the running cluster is asked.
+    /// The directory of a node, or the one with those of all nodes, such as data; by default the running
+    /// cluster is asked.
     #[arg(value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
-    /// The cluster's configuration; by default cluster.toml. With a directory it is needed only to know how long files are kept.
+    /// The cluster's configuration; by default cluster.toml. With a directory it is needed only to know how
+    /// long files are kept.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
     /// This host's address on the cluster's network, if the configuration names none.
@@ -37,15 +39,15 @@ pub struct DiskArgs {
     json: bool,
 }
 
-/// A node, and what is known of its files.
+/// A node's disk usage, or the reason why it is unknown.
 struct NodeUsage {
     name: String,
-    /// The host of its disks.
+    /// The host that the node runs on.
     host: String,
     usage: Result<DiskUsage, String>,
 }
 
-/// A disk with files of these nodes.
+/// A disk and the nodes that store files on it.
 struct SharedDisk<'a> {
     host: &'a str,
     nodes: Vec<&'a str>,
@@ -79,7 +81,7 @@ pub fn disk(schema: &'static dyn Schema, arguments: &DiskArgs) -> anyhow::Result
     Ok(())
 }
 
-/// Asks the nodes of a running cluster.
+/// Collects disk usage from the status reports of a running cluster.
 fn of_cluster(configuration: &Configuration, interface: Option<Ipv4Addr>) -> anyhow::Result<Vec<NodeUsage>> {
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let mut monitor = ClusterMonitor::open(configuration.clone(), interface)?;
@@ -114,7 +116,7 @@ fn of_cluster(configuration: &Configuration, interface: Option<Ipv4Addr>) -> any
     Ok(nodes.iter().map(known).collect())
 }
 
-/// Reads the files of one node, or of all nodes with a directory in this one.
+/// Scans `directory`, which is either one node's directory or the parent of several.
 fn in_directory(directory: &Path, configuration: Option<&Configuration>) -> anyhow::Result<Vec<NodeUsage>> {
     let list = || -> std::io::Result<Vec<PathBuf>> {
         std::fs::read_dir(directory)?.map(|entry| entry.map(|entry| entry.path())).collect()
@@ -142,7 +144,7 @@ fn in_directory(directory: &Path, configuration: Option<&Configuration>) -> anyh
     directories.into_iter().map(of_node).collect()
 }
 
-/// The disks of all nodes. Nodes of one host may share one.
+/// Groups the nodes' usage by disk, since nodes on the same host may share one.
 fn disks(nodes: &[NodeUsage]) -> Vec<SharedDisk<'_>> {
     let mut all: BTreeMap<(&str, u64), SharedDisk<'_>> = BTreeMap::new();
     for NodeUsage { name, host, usage } in nodes {
@@ -212,7 +214,7 @@ fn table(nodes: &[NodeUsage], kept: Kept<'_>) -> String {
     table
 }
 
-/// The names of the fields are released.
+/// Builds the `--json` output. The field names are part of the released interface.
 fn document(nodes: &[NodeUsage], kept: Kept<'_>) -> Value {
     let of_files = |files: &FileUsage| {
         json!({
@@ -247,7 +249,7 @@ fn document(nodes: &[NodeUsage], kept: Kept<'_>) -> Value {
     })
 }
 
-/// A size in the largest unit of which there is at least one.
+/// Formats a size in the largest binary unit that gives a value of at least 1.
 pub fn size(bytes: u64) -> String {
     let units = [("TiB", 1_u64 << 40), ("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)];
     match units.into_iter().find(|(_, unit)| bytes >= *unit) {

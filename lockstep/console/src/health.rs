@@ -1,4 +1,4 @@
-//! `lockstep health` asks a process for its health, in an image that has no other program to do so.
+//! `lockstep health` queries a process's readiness, for container images that have no other HTTP client.
 
 use anyhow::{Context, ensure};
 use std::io::{Read as _, Write as _};
@@ -16,10 +16,10 @@ pub struct HealthArgs {
     address: SocketAddr,
 }
 
-/// Prints the answer of `/readyz`.
+/// Prints the response of `/readyz`.
 ///
 /// # Errors
-/// The process is not ready, or does not answer.
+/// The process is not ready or does not respond.
 pub fn health(args: &HealthArgs) -> anyhow::Result<()> {
     let mut address = args.address;
     if address.ip().is_unspecified() {

@@ -1,7 +1,9 @@
 //! `lockstep node`: runs one node, or all nodes of a `[[process]]`, until the process is asked to stop.
 //!
-//! The nodes of a process are the same as alone: each has its directory, its metrics and its lines in the log. They exchange
-//! datagrams through memory ([`local_transport`]). A node that fails ends alone, and is started again while the others go on.
+//! Nodes behave the same in a shared process as they do alone: each has its own data directory, metrics and
+//! log prefix. To keep latency low, they exchange datagrams through memory ([`local_transport`]), and nodes
+//! on the same thread run in the order in which a request passes through them. Failures are isolated: a
+//! failed node is restarted with exponential backoff while the others keep running.
 
 use crate::Application;
 use anyhow::Context;
@@ -21,17 +23,18 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wire::Nanos;
 
-/// The delay before a node that has failed is started again. It doubles with each further failure, up to the longest one, and
-/// restarts after a run of that length.
+/// The initial delay before a failed node is restarted. The delay doubles with each failure up to
+/// `LONGEST_DELAY`, and resets once the node has run for that long.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const LONGEST_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// The process looks for requests to stop, and for nodes that are due, at this interval.
+/// How often the main thread checks for a shutdown request and for restarts that are due.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Nodes that have not ended so long after the request are left behind.
+/// If nodes are still running this long after a shutdown request, the process exits without waiting for them.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
 
-/// Gateways end first, so that clients are logged out. Sequencer and engine hand over while supervisor and logger
-/// still run. Loggers end last, so that they keep everything that was sequenced.
+/// The order in which roles are stopped. Gateways go first among the core roles, so that clients are logged
+/// out. The sequencer and engine hand over while the supervisor and logger are still running. Loggers stop
+/// last, so that they store everything that was sequenced.
 const STOP_ORDER: [Role; 9] = [
     Role::Web,
     Role::Publisher,
@@ -59,8 +62,8 @@ pub struct HostArgs {
     /// Stop when the process that started this one ends, however it ends.
     #[arg(long, hide = true)]
     with_parent: bool,
-    /// Obey lines on standard input, `kill NODE`, `stop NODE` and `start NODE`, and report the end of a node on standard output
-    /// instead of starting it again.
+    /// Obey lines on standard input, `kill NODE`, `stop NODE` and `start NODE`, and report the end of a node
+    /// on standard output instead of starting it again.
     #[arg(long, hide = true)]
     commands: bool,
 }
@@ -82,7 +85,8 @@ pub fn run(application: &'static dyn Application, arguments: &HostArgs) -> anyho
     if let Some(mut process) = configuration.process(&arguments.node).cloned() {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         process.threads = configuration.threads_of(&process, cores);
-        // Nodes bundle their datagrams with those of their thread.
+        // Write the chosen thread layout back into the configuration, because nodes use it to decide whether
+        // to bundle their datagrams.
         let own = configuration.processes.iter_mut().filter(|other| other.name == process.name);
         own.for_each(|own| own.clone_from(&process));
         if arguments.with_parent {
@@ -114,13 +118,14 @@ fn run_role(application: &'static dyn Application, started: &Started) -> anyhow:
     }
 }
 
-/// Whether nodes of this role can share a thread. Others have threads of their own.
+/// Whether nodes of this role run as a duty cycle and can therefore share a thread.
 const fn has_duty_cycle(role: Role) -> bool {
     matches!(role, Role::Sequencer | Role::Engine | Role::Logger | Role::Gateway | Role::Supervisor)
 }
 
-/// The place of a node in each cycle of a shared thread: in the order in which the nodes pass a client's request on, so that it
-/// needs one cycle, and its answer the next. Loggers come before engines, since other processes may wait for the acknowledgement.
+/// The order in which roles run within one cycle of a shared thread. It follows the path of a client request,
+/// so that the request is processed in one cycle and its response is sent in the next. Loggers run before
+/// engines, because other processes may be waiting for their acknowledgement.
 const fn cycle_order(role: Role) -> u8 {
     match role {
         Role::Gateway => 0,
@@ -131,7 +136,7 @@ const fn cycle_order(role: Role) -> u8 {
     }
 }
 
-/// Opens a node that works in duty cycles; `None` for a role that has threads of its own.
+/// Opens a node as a duty cycle service. Returns `None` for roles that run their own threads.
 fn open_service(
     application: &'static dyn Application,
     started: &Started,
@@ -146,34 +151,34 @@ fn open_service(
     }
 }
 
-/// What happens to the nodes of the process.
+/// A notification to the main thread, which supervises the process's nodes.
 enum Event {
-    /// The service of a shared thread has ended.
+    /// A node on a shared thread has exited.
     ServiceEnded(EndedService),
-    /// A node could not be opened, or has ended with its own thread.
+    /// A node failed to open, or a node that runs on its own thread has exited.
     Ended { node: String, result: anyhow::Result<()> },
     /// A line of standard input.
     Command(String),
 }
 
-/// What a node that runs is reached by.
+/// The handles for controlling a running node.
 #[derive(Clone, Debug, Default)]
 struct Running {
-    /// The request to finish and to end.
+    /// Requests a graceful shutdown.
     shutdown: Shutdown,
-    /// The request to end at once.
+    /// Requests an immediate stop.
     abort: Shutdown,
-    /// Its metrics, once it is being opened.
+    /// The node's metrics, which are set while it is being opened.
     metrics: Arc<OnceLock<Metrics>>,
 }
 
 #[derive(Debug)]
 enum State {
-    /// It is being opened or runs.
+    /// The node is starting or running.
     Active(Running),
-    /// It has failed, and is started again then.
+    /// The node has failed and will be restarted at the given time.
     Waiting(Nanos),
-    /// It has ended, and stays so.
+    /// The node has exited and will not be restarted automatically.
     Ended,
 }
 
@@ -181,11 +186,11 @@ enum State {
 #[derive(Debug)]
 struct HostedNode {
     entry: NodeEntry,
-    /// The index of its thread.
+    /// The index of the node's shared thread.
     thread: usize,
     health: &'static Health,
     state: State,
-    /// When it was started last, and the delay before that.
+    /// When the node was last started. `delay` is its most recent restart backoff.
     began: Nanos,
     delay: Nanos,
 }
@@ -199,7 +204,7 @@ struct HostProcess {
     nodes: BTreeMap<String, HostedNode>,
     events: Receiver<Event>,
     sender: Sender<Event>,
-    /// Standard input decides what is started again.
+    /// Whether nodes are restarted by commands on standard input (`--commands`) instead of automatically.
     commands: bool,
     failed_to_stop: bool,
     probe: ProcessProbe,
@@ -234,7 +239,8 @@ impl HostProcess {
         for (thread, names) in process.threads.iter().enumerate() {
             let entries: Vec<_> =
                 names.iter().map(|name| host.configuration.node(name).cloned()).collect::<Result<_, _>>()?;
-            // The first node that works in duty cycles says how their thread waits, and where it runs.
+            // The thread takes its idle strategy, affinity and priority from its first node that has a duty
+            // cycle.
             let config = entries.iter().find(|entry| has_duty_cycle(entry.role));
             let ended = host.sender.clone();
             host.threads.push(
@@ -300,7 +306,8 @@ impl HostProcess {
         self.stop()
     }
 
-    /// Opens a node in a thread of its own, since that may take long. Then it works in its shared thread.
+    /// Opens a node on a new thread, because opening can be slow. A node with a duty cycle then moves to its
+    /// shared thread.
     fn start_node(&mut self, name: &str) -> anyhow::Result<()> {
         let Some(node) = self.nodes.get_mut(name) else { return Ok(()) };
         if node.began != Nanos(0) {
@@ -327,7 +334,8 @@ impl HostProcess {
         Ok(())
     }
 
-    /// Returns the error if a node has ended and is not started again.
+    /// Handles one event. Returns `Some` with the node's error if a node has failed and will not be
+    /// restarted.
     fn handle(&mut self, event: Event) -> anyhow::Result<Option<anyhow::Error>> {
         match event {
             Event::ServiceEnded(EndedService { node, service, result }) => {
@@ -337,7 +345,7 @@ impl HostProcess {
                 let result = match result {
                     Ok(()) => service.close(),
                     Err(failure) => {
-                        // Its threads end with its drop.
+                        // Request shutdown before dropping the service, so that its helper threads exit.
                         self.running(&node).iter().for_each(|running| running.shutdown.request());
                         drop(service);
                         Err(failure.into())
@@ -357,7 +365,7 @@ impl HostProcess {
         }
     }
 
-    /// Decides what happens after the end of a node.
+    /// Handles a node's exit: reports it, schedules a restart, or leaves the node stopped.
     fn handle_end(&mut self, name: &str, result: anyhow::Result<()>) -> Option<anyhow::Error> {
         let (now, commands, stopping) = (self.clock.now(), self.commands, self.shutdown.requested());
         let node = self.nodes.get_mut(name)?;
@@ -407,7 +415,7 @@ impl HostProcess {
         None
     }
 
-    /// Carries out a line of standard input.
+    /// Executes a `start`, `stop` or `kill` command from standard input.
     fn obey(&mut self, line: &str) -> anyhow::Result<()> {
         let (verb, name) = line.split_once(' ').unwrap_or((line, ""));
         if !self.nodes.contains_key(name) {
@@ -418,7 +426,7 @@ impl HostProcess {
             ("start", None) => self.start_node(name)?,
             ("kill", Some(running)) => {
                 running.abort.request();
-                // A node with threads of its own cannot be interrupted. It ends as soon as it can.
+                // A node that runs its own threads cannot be aborted, so also request a graceful shutdown.
                 running.shutdown.request();
             }
             ("stop", Some(running)) => running.shutdown.request(),
@@ -432,7 +440,7 @@ impl HostProcess {
         self.threads.iter().for_each(SharedThread::wake);
     }
 
-    /// Ends all nodes, one role after the other.
+    /// Stops all nodes, one role at a time.
     fn stop(mut self) -> anyhow::Result<()> {
         let until = self.clock.now().saturating_add(STOP_TIMEOUT);
         for role in STOP_ORDER {
@@ -460,7 +468,7 @@ impl HostProcess {
     }
 }
 
-/// A node that is being opened, in a thread of its own.
+/// Everything that a new thread needs to open a node.
 struct Opening {
     application: &'static dyn Application,
     configuration: Configuration,
@@ -477,23 +485,24 @@ impl Opening {
     fn run(self) {
         health::set_current(self.health);
         let (events, node) = (self.events.clone(), self.entry.name.clone());
-        // A panic ends this node and no other. Its message stands in the log.
+        // Confine a panic to this node. The panic hook has already logged the message.
         let opened = catch_unwind(AssertUnwindSafe(|| self.open()))
             .unwrap_or_else(|_| Err(ServiceFailure::Panic.into()));
         if let Some(result) = opened.transpose() {
-            // The process may have ended.
+            // The send fails only if the process is already exiting.
             let _ = events.send(Event::Ended { node, result });
         }
     }
 
-    /// Gives the node to its shared thread, and returns `None`; or runs it to its end.
+    /// Opens the node. A node with a duty cycle is handed to its shared thread, and the result is `None`. Any
+    /// other node runs here until it exits.
     fn open(self) -> anyhow::Result<Option<()>> {
         let Self { application, configuration, entry, clock, health, running, thread, probe, .. } = self;
         let Running { shutdown, abort, metrics } = running;
         let (node, order) = (entry.name.clone(), cycle_order(entry.role));
         let started = node::args::prepare(configuration, entry, clock, shutdown.clone())?;
         probe.watch(&started);
-        // This thread opens it only once.
+        // This cannot fail, since each run of a node is opened only once.
         let _ = metrics.set(started.metrics.clone());
         let Some(service) = open_service(application, &started) else {
             return run_role(application, &started).map(Some);
@@ -511,9 +520,9 @@ impl Opening {
     }
 }
 
-/// Writes a line for the program that has started this one.
+/// Reports a node's exit to the parent process on standard output.
 fn report_end(node: &str, code: &str) {
     let mut out = std::io::stdout().lock();
-    // That program may be gone.
+    // Ignore errors, since the parent may already have exited.
     let _ = writeln!(out, "ended {node} {code}").and_then(|()| out.flush());
 }

@@ -1,4 +1,5 @@
-//! The commands that run and operate a cluster, whatever its [`Application`] is. `lockstep` and the programs of services share them.
+//! The commands that run and operate a cluster, for any [`Application`]. They are shared by `lockstep` and by
+//! the binaries of custom services.
 
 #![forbid(unsafe_code)]
 
@@ -24,10 +25,10 @@ pub use time::Time;
 use launcher::is_output_closed;
 use std::process::ExitCode;
 
-/// The exit status of a program that SIGPIPE has ended: the output was closed.
+/// The exit status when standard output was closed. It matches that of a process killed by SIGPIPE.
 const OUTPUT_CLOSED: u8 = 141;
 
-/// Lets a variable name the cluster's configuration for all commands.
+/// Makes `LOCKSTEP_CONFIG` override the default `cluster.toml` in all subcommands.
 #[must_use]
 pub fn with_environment(command: clap::Command) -> clap::Command {
     let is_configuration = |argument: &clap::Arg| argument.get_default_values().iter().eq(["cluster.toml"]);

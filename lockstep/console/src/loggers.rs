@@ -1,4 +1,5 @@
-//! `lockstep snapshot` requests a snapshot and waits until the loggers have it. `lockstep wal` shows what the loggers hold.
+//! `lockstep snapshot` requests a snapshot and waits until the loggers have it. `lockstep wal` shows what the
+//! loggers hold.
 
 use anyhow::{Context, ensure};
 use archive::{HistoryClient, SnapshotEntry};
@@ -109,14 +110,14 @@ pub struct WalArgs {
 struct LoggerState<'a> {
     logger: &'a NodeEntry,
     peer: Peer,
-    /// `None` if it has sent no status.
+    /// The logger's status, or `None` if it has not reported.
     detail: Option<Detail>,
-    /// `None` if it does not accept connections.
+    /// The logger's snapshots, or `None` if it cannot be reached over TCP.
     snapshots: Option<Vec<SnapshotEntry>>,
 }
 
 impl LoggerState<'_> {
-    /// The last frame that it has acknowledged.
+    /// The last frame that the logger has acknowledged.
     fn last(&self) -> Option<Position> {
         match self.detail {
             Some(Detail::Logger { acknowledged, .. }) => Some(acknowledged),
@@ -208,7 +209,8 @@ fn objects(states: &[LoggerState<'_>], out: &mut dyn Write) -> anyhow::Result<()
     Ok(())
 }
 
-/// Prints frames from the logger with the longest log, read from the last snapshot before them.
+/// Prints frames from the logger with the longest log. Reading starts at the position of the last snapshot
+/// before `from`.
 fn frames(
     schema: &dyn Schema,
     states: &[LoggerState<'_>],

@@ -1,4 +1,5 @@
-//! `lockstep quarantine`: shows a command that makes engines panic and the consequences of skipping it, and sends the operator's decision.
+//! `lockstep quarantine`: shows a command that makes engines panic and the consequences of skipping it, and
+//! sends the operator's decision.
 
 use crate::operator::{ClusterArgs, Identity, InstructionClient, confirm};
 use anyhow::{Context, bail, ensure};
@@ -12,7 +13,8 @@ use std::net::Ipv4Addr;
 use watch::monitor::ClusterMonitor;
 use wire::{Nanos, NodeId, Outbound, Position, Seq};
 
-/// How long to receive status messages before the command is shown: each node sends several meanwhile.
+/// How long to collect status reports before showing the command, so that every node has reported several
+/// times.
 const RECEIVE_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
 
 /// The options of the command.
@@ -26,10 +28,10 @@ pub struct QuarantineArgs {
     target: ClusterArgs,
 }
 
-/// The state of the cluster, as far as it matters here.
+/// Tracks the engines that have halted and the commands that are already quarantined.
 struct QuarantineMonitor {
     monitor: ClusterMonitor,
-    /// The engines that have stopped before a command.
+    /// The engines that have halted at a command that made them panic.
     stopped: BTreeMap<NodeId, StoppedEngine>,
     /// The quarantined commands, from the supervisors; `None` before one has reported them.
     list: Option<Vec<Quarantine>>,
@@ -60,7 +62,8 @@ impl QuarantineMonitor {
         self.list.iter().flatten().find(|known| known.position.seq == seq)
     }
 
-    /// A logger with an event after the last one of the stopped engine: another engine has executed the command, or a later one.
+    /// Finds a logger that has events beyond the halted engine's last one. That means that another engine has
+    /// executed this command or a later one, so it is not safe to skip.
     fn find_later_event(&self, engine: NodeId) -> Option<(NodeId, Outbound)> {
         let Some(Detail::Engine { outbound: before, .. }) =
             self.monitor.board.status(engine).map(|status| &status.detail)

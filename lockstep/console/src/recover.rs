@@ -1,5 +1,5 @@
-//! `lockstep recover`: shows which logs are left without a majority of the loggers and what may be lost, and sends the operator's
-//! decision.
+//! `lockstep recover`: after the quorum of loggers is lost, shows which logs survive and what may be lost,
+//! and submits the operator's decision to continue with them.
 
 mod supervisors;
 
@@ -23,7 +23,8 @@ use watch::monitor::ClusterMonitor;
 use wire::command::AdoptedHistory;
 use wire::{Incarnation, Nanos, NodeId, OperatorName, Position, ReasonText};
 
-/// How long the same loggers must be reported before they are shown, since nodes that have just started report one after the other.
+/// How long the reported set of loggers must stay unchanged before it is shown, since restarting nodes appear
+/// one at a time.
 const STABLE_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,7 +32,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RecoverArgs {
-    /// Continue with the logs that are shown, and accept the loss of all that they lack. Without it nothing is changed.
+    /// Continue with the logs that are shown, and accept the loss of all that they lack. Without it nothing
+    /// is changed.
     #[arg(long, requires_all = ["by", "why"])]
     accept_loss: bool,
     /// The operator who accepts the loss: 16 ASCII characters at most.
@@ -43,7 +45,8 @@ pub struct RecoverArgs {
     /// The operator's key. Required if the configuration lists operators.
     #[arg(long, value_name = "FILE", requires = "accept_loss")]
     key: Option<PathBuf>,
-    /// Write the instruction into this file instead of sending it, for a second operator to `lockstep approve`.
+    /// Write the instruction into this file instead of sending it, for a second operator to
+    /// `lockstep approve`.
     #[arg(long, value_name = "FILE", requires = "accept_loss")]
     hand_over: Option<PathBuf>,
     #[command(flatten)]
@@ -51,7 +54,7 @@ pub struct RecoverArgs {
 }
 
 impl RecoverArgs {
-    /// The operator, if the loss is accepted.
+    /// The operator's identity, or `None` without `--accept-loss`.
     fn identity(&self) -> Option<Identity> {
         let (key, hand_over) = (self.key.clone(), self.hand_over.clone());
         // `--accept-loss` is the confirmation.
@@ -60,14 +63,16 @@ impl RecoverArgs {
     }
 }
 
-/// The state of the cluster, as far as it matters here.
+/// Tracks the control messages that show whether the cluster has lost its quorum.
 struct RecoveryMonitor {
     monitor: ClusterMonitor,
-    /// The missing votes as the leading supervisor reports them, since when it names the same loggers, and when it did so last.
+    /// The leading supervisor's latest quorum loss report, and the first and last times that it reported this
+    /// set of loggers.
     short: Option<(QuorumLoss, Nanos, Nanos)>,
     grant: Option<Grant>,
     leading: Option<LeaderHeartbeat>,
-    /// Whether the sequencer has committed frames, or had none to commit, since the start.
+    /// Whether the leading sequencer has been seen to advance its commit index, or to have nothing left to
+    /// commit.
     commits: bool,
 }
 
@@ -106,13 +111,15 @@ impl RecoveryMonitor {
         }
     }
 
-    /// The incarnation in which a logger runs, if it is an earlier one than the one that votes.
+    /// The logger's running incarnation, if it is older than its voting one. This indicates an outdated data
+    /// directory.
     fn earlier_incarnation(&self, logger: NodeId, short: &QuorumLoss) -> Option<Incarnation> {
         let votes = short.voters.incarnation_of(logger)?;
         self.running_incarnation(logger).filter(|runs| *runs != Incarnation(0) && *runs < votes)
     }
 
-    /// Why nothing can be committed, although no supervisor waits for an operator.
+    /// Explains why the cluster cannot commit, for cases where the supervisors report no quorum loss. Returns
+    /// `None` if it can commit.
     fn blocked_reason(&self, grant: &Grant) -> Option<String> {
         let configuration = &self.monitor.configuration;
         let status = |node: &NodeEntry| self.monitor.board.status(node.id).map(|status| &status.detail);
@@ -256,8 +263,9 @@ impl RecoveryMonitor {
     }
 }
 
-/// Asks the voters that the supervisors miss over TCP. An error if a majority runs then: only their datagrams are lost, they may be
-/// committing, and accepting a loss would cut committed frames.
+/// Probes the supposedly missing voters over TCP, and fails if a majority turns out to be alive. In that case
+/// only their datagrams are being lost. They may still be committing, and accepting a loss would truncate
+/// committed frames.
 fn check_that_votes_are_gone(monitor: &ClusterMonitor, short: &QuorumLoss) -> anyhow::Result<()> {
     let answers = |voter: &Voter| {
         let has_other_incarnation = monitor.board.status(voter.node).is_some_and(
@@ -284,7 +292,7 @@ fn check_that_votes_are_gone(monitor: &ClusterMonitor, short: &QuorumLoss) -> an
     Ok(())
 }
 
-/// The end of the best log, which would be adopted.
+/// The last position of the most up-to-date surviving log, which recovery would adopt.
 fn best_log_end(short: &QuorumLoss) -> Option<Position> {
     short.present.iter().map(|survivor| survivor.last).max_by_key(|last| (last.epoch, last.seq))
 }
@@ -358,14 +366,15 @@ fn report_no_recovery(
     Ok(())
 }
 
-/// Sends the decision until an epoch that is based on it has started.
+/// Retransmits the recovery instruction until an epoch based on it has started.
 pub fn submit(
     client: &mut InstructionClient,
     recovery: &RecoveryOrder,
     signed: &SignedInstruction,
     out: &mut impl std::io::Write,
 ) -> anyhow::Result<()> {
-    // A second operator may approve it a day later.
+    // Check again that the quorum is really lost, since a second operator may be approving this up to a day
+    // later.
     let (mut short, until) = (None, client.monitor.now().saturating_add(Nanos::SECOND));
     while short.is_none() && client.monitor.now() < until {
         client.receive("the supervisors", &mut |message| {

@@ -22,7 +22,7 @@ use wire::Nanos;
 const TERMINAL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often the table is printed without a terminal.
 const PRINT_INTERVAL: Duration = Duration::from_secs(5);
-/// How long `status --once` receives status messages: each node sends several meanwhile.
+/// How long `status --once` listens, which is enough for several reports from each node.
 const RECEIVE_TIME: Duration = Duration::from_millis(600);
 /// How often `status --until` checks the status.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -78,7 +78,8 @@ pub struct StatusArgs {
     /// Show it once as a JSON document, for machines.
     #[arg(long)]
     json: bool,
-    /// Show once which hosts reach each other, by UDP and TCP, with loss, the longest datagram and the round trip.
+    /// Show once which hosts reach each other, by UDP and TCP, with loss, the longest datagram and the round
+    /// trip.
     #[arg(long, conflicts_with = "until")]
     network: bool,
     /// Wait until the cluster has this state, show it once, and exit; fails if it takes too long.
@@ -132,7 +133,8 @@ fn status(
     Ok(())
 }
 
-/// Waits until a running cluster has reached this state, for at most `patience` seconds, and shows its status.
+/// Waits until a running cluster has reached this state, for at most `patience` seconds, and shows its
+/// status.
 fn status_until(
     schema: &'static dyn Schema,
     config: &Path,
@@ -174,7 +176,7 @@ fn status_until(
     }
 }
 
-/// Draws a table again and again until Ctrl-C.
+/// Redraws a table periodically until Ctrl-C.
 async fn refresh<T>(
     shutdown: &Shutdown,
     state: &mut T,
@@ -185,7 +187,8 @@ async fn refresh<T>(
     redraw.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let mut interrupt = signal(SignalKind::interrupt())?;
     let mut terminate = signal(SignalKind::terminate())?;
-    // A signal that arrived before these two were registered has set the flag, and does not arrive again.
+    // Also check the shutdown flag, which catches a signal that arrived before these two handlers were
+    // registered.
     while !shutdown.requested() {
         tokio::select! {
             _ = interrupt.recv() => return Ok(()),

@@ -17,7 +17,7 @@ impl FromStr for Time {
         }
         let read = || {
             let (day, time) = text.strip_suffix('Z').unwrap_or(text).split_once(['T', ' '])?;
-            // The parser would ignore an offset.
+            // Reject a UTC offset explicitly, because the parser would silently ignore it.
             let is_utc =
                 time.contains(':') && time.bytes().all(|byte| byte.is_ascii_digit() || b":.".contains(&byte));
             let at = day.parse::<civil::Date>().ok()?.to_datetime(time.parse().ok().filter(|_| is_utc)?);

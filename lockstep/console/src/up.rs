@@ -20,15 +20,17 @@ use wire::Nanos;
 const PRINT_INTERVAL: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// How often the nodes are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// The delay before an ended node is started again. It doubles each time that the node ends soon again, up to the longest delay.
+/// The initial delay before an exited node is restarted. It doubles each time that the node exits again soon
+/// afterwards, up to `MAX_DELAY`.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const MAX_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// Supervisors wait for loggers that are only starting too, so this long passes before a loss is reported.
+/// How long a quorum loss must persist before it is shown, since supervisors also report one while loggers
+/// are still starting.
 const LOSS_DELAY: Nanos = Nanos(3 * Nanos::SECOND.0);
 
-/// The file that is read if none is named.
+/// The default configuration file.
 const DEFAULT_FILE: &str = "cluster.toml";
-/// The directory of the nodes' files in a folder whose `data` is something else.
+/// The data directory to use if the name `data` is already taken in the current directory.
 const OTHER_DATA_DIRECTORY: &str = "lockstep-data";
 
 /// What to do when a node exits by itself.
@@ -87,7 +89,7 @@ impl UpArgs {
             last_exit: None,
         };
         let result = run.wait_until_up(self.patience, &shutdown).and_then(|()| run.show(&shutdown));
-        // The cluster is stopped cleanly also if the output is closed.
+        // Defer write errors, so that the cluster is stopped cleanly even if standard output is closed.
         let written = writeln!(stdout(), "stopping");
         let stopped = run.cluster.stop();
         let end = if stopped.is_ok() { "stopped; no process is left" } else { "stopped, not cleanly" };
@@ -97,7 +99,7 @@ impl UpArgs {
 }
 
 impl UpArgs {
-    /// Reads the configuration, and writes it before if this folder has none.
+    /// Loads the configuration. If the default file does not exist, first generates one for development.
     fn configuration(&self, application: &dyn Application) -> anyhow::Result<Configuration> {
         if self.config != Path::new(DEFAULT_FILE) || self.config.exists() {
             return Ok(Configuration::load_for(application.schema(), &self.config)?);
@@ -113,12 +115,13 @@ impl UpArgs {
     }
 }
 
-/// Keeps a second `lockstep up` from the data directory, for as long as the result lives.
+/// Locks the data directory against a second `lockstep up` until the returned file is dropped.
 fn lock(data: &Path) -> anyhow::Result<File> {
     let shown = data.display();
     let directory = std::fs::create_dir_all(data).and_then(|()| File::open(data));
     let directory = directory.with_context(|| format!("cannot use {shown}, which is cluster.data"))?;
-    // A file system without locks leaves it to the nodes.
+    // Fail only if the lock is held. On a file system without lock support, detecting the conflict is left to
+    // the nodes.
     anyhow::ensure!(
         !matches!(directory.try_lock(), Err(TryLockError::WouldBlock)),
         "another `lockstep up` runs this cluster, with its files in {shown}: see `lockstep status`, or stop that one first"
@@ -126,7 +129,7 @@ fn lock(data: &Path) -> anyhow::Result<File> {
     Ok(directory)
 }
 
-/// What the operator must know and do if the supervisors wait for a loss to be accepted.
+/// The instructions for the operator when the cluster is blocked until a possible data loss is accepted.
 fn loss_text(configuration: &Configuration) -> String {
     let cause = match configuration.log.durability {
         Durability::Written => {
@@ -144,7 +147,8 @@ fn loss_text(configuration: &Configuration) -> String {
     )
 }
 
-/// A directory for a new cluster in this folder, one that does not exist yet.
+/// Chooses an unused name in `folder` for a new cluster's data directory. Fails if a cluster's data is
+/// already there.
 fn new_data_directory(folder: &Path) -> anyhow::Result<&'static str> {
     let names = [DATA_DIRECTORY, OTHER_DATA_DIRECTORY];
     for name in names {
@@ -164,14 +168,14 @@ struct LocalRun {
     welcome: Option<Welcome>,
     on_exit: OnExit,
     restarts: Restarts,
-    /// Nodes that have ended and are not started again.
+    /// The nodes that have exited and will not be restarted.
     not_restarted: BTreeSet<String>,
     /// The last message about a node that exited.
     last_exit: Option<String>,
 }
 
 impl LocalRun {
-    /// Waits until all nodes are up, as long as there is progress.
+    /// Waits until all nodes are up. Fails after `patience` seconds without progress.
     fn wait_until_up(&mut self, patience: u64, shutdown: &Shutdown) -> anyhow::Result<()> {
         let patience = Nanos(patience.saturating_mul(Nanos::SECOND.0));
         let mut progressed = self.cluster.clock().now();
@@ -179,7 +183,8 @@ impl LocalRun {
         loop {
             self.handle_ended_nodes()?;
             let mut missing = self.cluster.board().not_ready();
-            // The commands that are printed next must work at once.
+            // Also wait for the web node to be ready, so that the example commands in the welcome text work
+            // immediately.
             if let Some(Welcome { web, .. }) = &self.welcome
                 && self.cluster.board().status(web.id).is_some_and(|status| status.unready().is_some())
             {
@@ -222,7 +227,7 @@ impl LocalRun {
         Ok(())
     }
 
-    /// Whether all loggers run, and the leading supervisor still lacks a majority of their votes.
+    /// Whether all loggers are running but the supervisors still lack a quorum of voters.
     fn supervisors_wait(&self) -> bool {
         let (configuration, board) = (self.cluster.configuration(), self.cluster.board());
         let detail = |node: &NodeEntry| board.status(node.id).map(|status| &status.detail);
@@ -233,7 +238,8 @@ impl LocalRun {
                 .any(|node| matches!(detail(node), Some(Detail::Supervisor { waits: true, .. })))
     }
 
-    /// Runs until Ctrl-C. A terminal gets no table, which would push away the lines that the user copies.
+    /// Supervises the cluster until Ctrl-C. The periodic status table is omitted on a terminal, where it
+    /// would scroll away the example commands.
     fn show(&mut self, shutdown: &Shutdown) -> anyhow::Result<()> {
         let is_terminal = std::io::stdout().is_terminal();
         if let Some(welcome) = self.welcome.take() {
@@ -255,7 +261,7 @@ impl LocalRun {
         Ok(())
     }
 
-    /// Reports ended nodes, and starts those again whose delay is over.
+    /// Reports the nodes that have exited, and restarts those whose backoff has elapsed.
     fn handle_ended_nodes(&mut self) -> anyhow::Result<()> {
         let mut reported = BTreeSet::new();
         for ended in self.cluster.take_ended()? {
@@ -272,7 +278,7 @@ impl LocalRun {
                     "the others continue without it".to_owned()
                 }
             };
-            // One message for all nodes of a process.
+            // When a shared process exits, print one message rather than one per node.
             if ended.process.as_ref().is_some_and(|process| !reported.insert(process.clone())) {
                 continue;
             }
@@ -287,22 +293,23 @@ impl LocalRun {
     }
 }
 
-/// The restarts of ended nodes.
+/// Schedules the restarts of exited nodes, with exponential backoff.
 #[derive(Debug, Default)]
 struct Restarts {
-    /// The last delay of each node, and when it was over.
+    /// Each node's last backoff delay, and the time at which it expires.
     delays: BTreeMap<String, (Nanos, Nanos)>,
     waiting: Vec<(Nanos, NodeEntry)>,
 }
 
 impl Restarts {
-    /// Handles an ended node. Returns the delay until its restart; `None` if a restart would not help.
+    /// Schedules the restart of an exited node and returns the delay. Returns `None` for a configuration
+    /// error, which a restart would not fix.
     fn handle(&mut self, now: Nanos, ended: &EndedNode) -> Option<Nanos> {
         if ended.status.code() == Some(i32::from(EXIT_MISCONFIGURED)) {
             return None;
         }
         let last = self.delays.get(&ended.node.name);
-        // After a long run, the delay begins anew.
+        // Reset the backoff if the node ran for at least `MAX_DELAY`.
         let again = last.filter(|(_, over)| now.since(*over) < MAX_DELAY);
         let delay = again.map_or(FIRST_DELAY, |(delay, _)| Nanos(delay.0 * 2).min(MAX_DELAY));
         let over = now.saturating_add(delay);
@@ -311,7 +318,7 @@ impl Restarts {
         Some(delay)
     }
 
-    /// The nodes that are due.
+    /// Removes and returns the nodes whose restart is due.
     fn due(&mut self, now: Nanos) -> Vec<NodeEntry> {
         let (due, waiting) = std::mem::take(&mut self.waiting).into_iter().partition(|(at, _)| *at <= now);
         self.waiting = waiting;
@@ -320,11 +327,12 @@ impl Restarts {
     }
 }
 
-/// A cluster with the API key that `lockstep init` makes. The tokens of other keys are never printed.
+/// The getting-started message for a cluster that has the API key generated by `lockstep init`. The tokens of
+/// other keys are never printed.
 pub struct Welcome {
-    /// The web node that the commands need.
+    /// The web node that the example commands use.
     pub web: NodeEntry,
-    /// What is printed.
+    /// The message to print.
     pub text: String,
 }
 

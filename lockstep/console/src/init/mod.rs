@@ -1,4 +1,5 @@
-//! A commented `cluster.toml` of one of the three shapes, for this machine or for hosts of its own.
+//! Generates a commented `cluster.toml` in one of the three topologies, either for this machine or for
+//! dedicated hosts.
 
 pub mod nodes;
 pub mod ports;
@@ -14,13 +15,13 @@ use std::fs::File;
 use std::io::{ErrorKind, Write as _};
 use std::path::Path;
 
-/// Where the nodes keep their files, beside the configuration.
+/// The default data directory of a local cluster, relative to the configuration file.
 pub const DATA_DIRECTORY: &str = "data";
 
-/// The same on hosts of their own: where the systemd unit and the image let them write.
+/// The default data directory on dedicated hosts. The systemd unit and the container image make it writable.
 const SERVICE_DATA_DIRECTORY: &str = "/var/lib/lockstep";
 
-/// How many nodes of each role have hosts of their own.
+/// The number of nodes per role in the one-role-a-host topology.
 const SINGLE_NODES: [(&str, usize); 5] =
     [("sequencer", 2), ("engine", 2), ("logger", 3), ("gateway", 2), ("supervisor", 3)];
 
@@ -30,10 +31,12 @@ pub struct LayoutArgs {
     /// The topology of the cluster.
     #[arg(long, value_enum, default_value_t = Shape::Development)]
     pub shape: Shape,
-    /// The names or addresses of the hosts, as in host-1,host-2,host-3: one for each process. By default all run on this machine.
+    /// The names or addresses of the hosts, as in host-1,host-2,host-3: one for each process. By default all
+    /// run on this machine.
     #[arg(long, value_name = "HOSTS", value_delimiter = ',', value_parser = parse_host)]
     pub hosts: Vec<String>,
-    /// The transport between nodes. Most clouds and container networks need unicast: `lockstep check --network` finds out.
+    /// The transport between nodes. Most clouds and container networks need unicast:
+    /// `lockstep check --network` finds out.
     #[arg(long, value_enum, default_value_t)]
     pub transport: Transport,
 }
@@ -46,7 +49,7 @@ impl LayoutArgs {
     }
 }
 
-/// What decides a new configuration.
+/// The parameters of a generated configuration.
 #[derive(Clone, Copy, Debug)]
 pub struct Layout<'a> {
     /// See [`cluster::Schema::name`].
@@ -55,21 +58,21 @@ pub struct Layout<'a> {
     pub name: &'a str,
     /// Which nodes share a process.
     pub shape: Shape,
-    /// A host for each process, or none for this machine.
+    /// One host per process. If empty, everything runs on this machine.
     pub hosts: &'a [String],
     /// How the streams are carried.
     pub transport: Transport,
     /// The value of `cluster.data`.
     pub data: &'a str,
-    /// The line with the cluster's key.
+    /// The TOML line that sets `network.key`, if any.
     pub network_key: Option<&'a str>,
-    /// Further sections, before the nodes.
+    /// Additional TOML sections to insert before the nodes.
     pub sections: &'a str,
     /// The file with API keys, if there is a web node.
     pub web_keys: Option<&'a str>,
 }
 
-/// Writes a file that does not exist yet.
+/// Writes a new file, and fails if it already exists.
 pub fn create(path: &Path, text: &str) -> anyhow::Result<()> {
     let shown = path.display();
     let mut file = match File::create_new(path) {
@@ -82,7 +85,7 @@ pub fn create(path: &Path, text: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A host on the command line.
+/// Parses a host name or IPv4 address from the command line.
 pub fn parse_host(text: &str) -> Result<String, String> {
     let host = text.trim();
     let fits = |letter: u8| letter.is_ascii_alphanumeric() || b"-._".contains(&letter);
@@ -92,13 +95,13 @@ pub fn parse_host(text: &str) -> Result<String, String> {
         .ok_or_else(|| "write a name or an IPv4 address, without a port".to_owned())
 }
 
-/// As in `1 process` and `3 processes`.
+/// Formats a count with a pluralized noun, as in `1 process` and `3 processes`.
 pub fn count(number: usize, one: &str) -> String {
     let plural = if one.ends_with('s') { "es" } else { "s" };
     format!("{number} {one}{}", if number == 1 { "" } else { plural })
 }
 
-/// The nodes of a cluster.
+/// Plans the cluster's nodes and assigns them to hosts.
 fn nodes(cluster: Layout<'_>) -> anyhow::Result<Vec<PlannedNode<'_>>> {
     let Layout { shape, hosts, .. } = cluster;
     let host = |process: usize| hosts.get(process).map_or("127.0.0.1", String::as_str);
@@ -148,7 +151,7 @@ fn network_section(cluster: Layout<'_>) -> String {
     if keys.is_empty() { String::new() } else { format!("\n[network]\n{}\n", keys.join("\n")) }
 }
 
-/// The text of the file.
+/// Renders the contents of `cluster.toml`.
 pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<String> {
     let Layout { shape, hosts, data, .. } = cluster;
     let nodes = nodes(cluster)?;
@@ -175,7 +178,7 @@ pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<Strin
             "compact_events = true    # the transfers of a batch share one event, and its number".to_owned(),
         ),
     };
-    // Other clusters of the same network have other groups.
+    // Choose the multicast groups at random, to avoid colliding with other clusters on the same network.
     let mut random = rand::rng();
     let group: [u8; 2] = [random.random(), random.random_range(0..=30)];
     let group = |last: u8| format!("239.255.{}.{}", group[0], group[1] * 8 + last);
@@ -196,7 +199,7 @@ pub fn text(cluster: Layout<'_>, mut ports: PortChooser) -> anyhow::Result<Strin
     for (last, stream) in (1..).zip(["sequenced", "status", "events", "acks", "control", "engines"]) {
         writeln!(text, "{stream} = \"{}:{}\"", group(last), 31_000 + u16::from(last))?;
     }
-    // A host of its own may get others beside it.
+    // Do not apply the development settings to a dedicated host, since more hosts may be added later.
     let is_for_development = shape == Shape::Development && hosts.is_empty();
     for (section, keys) in DEVELOPMENT_SECTIONS.iter().filter(|_| is_for_development) {
         write!(text, "\n{section}\n{keys}")?;

@@ -4,7 +4,7 @@ use super::ports::PortChooser;
 use launcher::{CORE_ROLES, host_name};
 use std::fmt::{self, Write as _};
 
-/// The first ports of a node's addresses, to which its id is added: nodes of one machine have different ones.
+/// The base ports. A node adds its id to each, so that nodes on the same machine do not collide.
 const ADDRESS_PORT: u16 = 31_100;
 const COMMANDS_PORT: u16 = 31_200;
 const METRICS_PORT: u16 = 31_300;
@@ -12,13 +12,13 @@ const METRICS_PORT: u16 = 31_300;
 const FIX_PORT: u16 = 9_878;
 /// Where the web node serves the page and HTTP.
 const HTTP_PORT: u16 = 8_080;
-/// Where it serves operators.
+/// The port of the web node's admin listener.
 const ADMIN_PORT: u16 = 8_090;
 
 /// A node of the new configuration.
 pub struct PlannedNode<'a> {
     pub(super) role: &'static str,
-    /// From 1, among the nodes of the role.
+    /// The node's number within its role, starting at 1.
     pub(super) number: usize,
     pub(super) id: usize,
     pub(super) host: &'a str,
@@ -29,7 +29,7 @@ impl PlannedNode<'_> {
         format!("{}-{}", self.role, self.number)
     }
 
-    /// Writes its entry. A web node has its API keys in `keys_file`.
+    /// Appends the node's `[[node]]` entry. `keys_file` is used only for a web node's API keys.
     pub fn write(
         &self,
         text: &mut String,
@@ -47,7 +47,8 @@ impl PlannedNode<'_> {
                 writeln!(text, "mode = \"hot\"         # exactly one engine; the others are warm")?;
             }
             "engine" => writeln!(text, "mode = \"warm\"")?,
-            // Two of three, or three of five: one journal is left whenever the log has a majority.
+            // Keep event journals on two of three loggers, or three of five, so that every majority includes
+            // at least one.
             "logger" if self.number > 2 && !self.number.is_multiple_of(2) => {
                 writeln!(
                     text,
@@ -73,12 +74,12 @@ impl PlannedNode<'_> {
     }
 }
 
-/// A node of each role of the core, for the process with this number.
+/// Plans one node of each core role for the process `number`.
 pub fn nodes_of_host(number: usize, host: &str) -> impl Iterator<Item = PlannedNode<'_>> {
     (1..).zip(CORE_ROLES).map(move |(at, role)| PlannedNode { role, number, id: 10 * number + at, host })
 }
 
-/// Writes the entry of the process that runs the nodes with this number.
+/// Appends the `[[process]]` entry for all nodes whose per-role number is `number`.
 pub fn write_process(text: &mut String, number: usize, nodes: &[PlannedNode<'_>]) -> fmt::Result {
     let names: Vec<_> = nodes.iter().filter(|node| node.number == number).map(PlannedNode::name).collect();
     writeln!(text, "[[process]]\nname = \"{}\"\nnodes = {names:?}", host_name(number))

@@ -5,7 +5,7 @@ use node::Configuration;
 use std::io::ErrorKind;
 
 const TEMPLATE: &str = include_str!("../../../../deploy/prometheus/prometheus.yml");
-/// The line before the nodes' addresses. An empty line ends them.
+/// The template line that starts the list of scrape targets. The list ends at the next blank line.
 const TARGETS: &str = "      - targets:\n";
 
 fn targets(configuration: &Configuration) -> String {
@@ -23,8 +23,9 @@ fn text(configuration: &Configuration) -> anyhow::Result<String> {
     Ok(format!("{head}{TARGETS}{}\n{tail}", targets(configuration)))
 }
 
-/// Writes the file beside the configuration, and returns a message that says so. An existing one is replaced only if it is what was
-/// written for the configuration `before`.
+/// Writes `prometheus.yml` next to the configuration and returns a message for the user. To preserve manual
+/// edits, an existing file is replaced only if it matches what would be generated for the configuration
+/// `before`.
 pub fn write(configuration: &Configuration, before: Option<&Configuration>) -> anyhow::Result<String> {
     let path = configuration.path.with_file_name("prometheus.yml");
     let shown = path.display();

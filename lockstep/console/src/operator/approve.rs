@@ -29,7 +29,7 @@ pub struct ApproveArgs {
     target: ClusterArgs,
 }
 
-/// Writes an instruction into a file, for another operator.
+/// Writes an instruction to a new file for a second operator to approve.
 pub(super) fn hand_over(signed: &SignedInstruction, path: &Path) -> anyhow::Result<()> {
     let bytes = control::encode(signed).context("the instruction is too long")?;
     let mut file = File::options()
@@ -44,7 +44,8 @@ pub(super) fn hand_over(signed: &SignedInstruction, path: &Path) -> anyhow::Resu
 type Describe = fn(&AdminCommand, &node::Configuration) -> anyhow::Result<String>;
 
 impl ApproveArgs {
-    /// Shows the instruction, signs it, and sends it. The two functions do that for a command of the application.
+    /// Shows the instruction, adds this operator's signature, and sends it. `describe` and `send` handle
+    /// application-specific commands.
     pub fn run(
         &self,
         schema: &'static dyn Schema,

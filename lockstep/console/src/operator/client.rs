@@ -1,4 +1,5 @@
-//! Sends an instruction until the supervisors have decided about it.
+//! The client for operator instructions. It retransmits an instruction until the supervisors accept or reject
+//! it. For a command, it then waits for the commit and fetches the frame and its events from a logger.
 
 use anyhow::{Context, bail, ensure};
 use archive::HistoryClient;
@@ -12,13 +13,13 @@ use std::time::Duration;
 use watch::monitor::ClusterMonitor;
 use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelude};
 
-/// How often an instruction is repeated until it is answered.
+/// The retransmit interval for an instruction that has had no response.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Sends instructions to a cluster, and waits for their results.
 pub struct InstructionClient {
-    /// What the cluster reports.
+    /// The connection to the cluster's control and status groups.
     pub monitor: ClusterMonitor,
     shutdown: Shutdown,
     until: Nanos,
@@ -26,11 +27,11 @@ pub struct InstructionClient {
     send_at: Nanos,
 }
 
-/// A command in the log.
+/// A committed operator command and its results.
 pub struct ExecutedCommand {
-    /// Its frame.
+    /// The command's frame in the log.
     pub frame: Vec<u8>,
-    /// Its events.
+    /// The events that the command produced.
     pub events: Vec<Vec<u8>>,
 }
 
@@ -49,7 +50,7 @@ impl InstructionClient {
         &self.monitor.configuration
     }
 
-    /// Receives messages for a moment. An error if the time is over.
+    /// Polls the cluster once. Fails on timeout or interruption, with `waiting_for` in the error message.
     pub fn receive(&mut self, waiting_for: &str, on_message: &mut dyn FnMut(&Message)) -> anyhow::Result<()> {
         let Self { monitor, leading, .. } = self;
         monitor.poll(&mut |_, message| {
@@ -68,7 +69,7 @@ impl InstructionClient {
         Ok(())
     }
 
-    /// Sends the instruction again if it is due, and receives messages for a moment. An error if it is refused.
+    /// Retransmits the instruction if that is due, then polls once. Fails if the supervisors reject it.
     pub fn repeat(
         &mut self,
         signed: &SignedInstruction,
@@ -90,7 +91,8 @@ impl InstructionClient {
             on_message(message);
         })?;
         match refusal {
-            // Commands of the administration API may fill the queue for a moment.
+            // Keep retrying while time remains: commands from the admin API may have filled the queue only
+            // briefly.
             Some(InstructionRefusal::TooManyPending)
                 if self.monitor.now().saturating_add(Nanos::SECOND) < self.until =>
             {
@@ -101,7 +103,8 @@ impl InstructionClient {
         }
     }
 
-    /// Sends an instruction until the supervisors have decided. Returns the number of the command, if it is one.
+    /// Retransmits an instruction until the supervisors decide on it. If it is a command for the log, returns
+    /// its sequence number among the operator commands.
     pub fn send(&mut self, signed: &SignedInstruction) -> anyhow::Result<Option<u64>> {
         let own = signed.instruction().context("the instruction cannot be read")?.id;
         loop {
@@ -119,7 +122,8 @@ impl InstructionClient {
         }
     }
 
-    /// An error if a running node does not know these rules: it would stop at the command.
+    /// Fails if a running node does not support this rules version, because that node would halt at the
+    /// command.
     pub fn check_nodes(&self, rules: Rules, out: &mut impl Write) -> anyhow::Result<()> {
         let (without, silent) = self.monitor.board.without_rules(rules, self.monitor.now());
         ensure!(
@@ -158,11 +162,13 @@ impl InstructionClient {
             );
         };
         let seq = Frame::read(&frame).context("a logger's frame cannot be read")?.position().seq;
-        // Reading and printing millions of events must not delay the nodes of this host, which have the same to do.
+        // A command can produce millions of events. Lower our priority so that reading and printing them does
+        // not slow down the nodes on this host, which must process them too.
         node::process::lower_priority(node::process::BACKGROUND_NICE);
         let events = loop {
             self.receive("its events", &mut |_| {})?;
-            // The engine has executed the command, so its events are not behind this one.
+            // Once the hot engine has executed the command, its latest event number is an upper bound for the
+            // command's events.
             let upto = self.hot().filter(|(at, _)| *at >= seq).map(|(_, outbound)| outbound);
             if let Some(events) = upto.and_then(|upto| self.events_of(seq, after, upto)) {
                 break events;
@@ -171,7 +177,7 @@ impl InstructionClient {
         Ok(ExecutedCommand { frame, events })
     }
 
-    /// The last command and the last event of the hot engine.
+    /// The hot engine's last executed position and last event number.
     fn hot(&self) -> Option<(Seq, u64)> {
         let engines = self.monitor.configuration.nodes_of(Role::Engine);
         let hot =
@@ -186,7 +192,7 @@ impl InstructionClient {
         hot.max().map(|(_, seq, outbound)| (seq, outbound))
     }
 
-    /// Reads the frame of the operators' command with this number from a logger.
+    /// Searches a logger's log between `after` and `upto` for the frame of operator command `number`.
     fn find(&self, after: Position, upto: Position, number: u64) -> Option<Vec<u8>> {
         self.monitor.configuration.nodes_of(Role::Logger).find_map(|logger| {
             let mut client =
@@ -202,8 +208,9 @@ impl InstructionClient {
         })
     }
 
-    /// The events that a command has caused, from a logger that has all behind `after` up to `upto`. Nodes of one host may send
-    /// them to each other through memory, where the console would not receive them.
+    /// Fetches the events of the command at `seq` from a logger that has all events in `(after, upto]`. The
+    /// console cannot rely on the live event stream, because nodes on one host may exchange it through
+    /// memory.
     fn events_of(&self, seq: Seq, after: u64, upto: u64) -> Option<Vec<Vec<u8>>> {
         self.monitor.configuration.event_loggers().find_map(|logger| {
             let client =

@@ -1,4 +1,5 @@
-//! `lockstep operator`: makes an operator's key. It is kept in a file that only its owner can read; the configuration has its public half.
+//! `lockstep operator`: generates an operator's key pair. The private key goes into a file that only its
+//! owner can read, and the public key into the configuration.
 
 use anyhow::{Context, bail, ensure};
 use cluster::{OperatorSignature, SignedInstruction};
@@ -12,7 +13,7 @@ use std::path::{Path, PathBuf};
 use wire::OperatorName;
 use zeroize::Zeroizing;
 
-/// The permissions of other users than the owner.
+/// The file mode bits for the group and for other users.
 const OTHER_USERS: u32 = 0o077;
 
 /// The options of the command.
@@ -80,7 +81,8 @@ fn read(path: &Path) -> anyhow::Result<Ed25519KeyPair> {
 }
 
 fn hexadecimal(bytes: &[u8]) -> Zeroizing<String> {
-    // The string never grows, which would leave a copy of the key behind.
+    // Allocate the full size up front, since a reallocation would leave an unzeroed copy of the key in
+    // memory.
     let mut text = Zeroizing::new(String::with_capacity(2 * bytes.len()));
     for byte in bytes {
         // Writing to a string does not fail.

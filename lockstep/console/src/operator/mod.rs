@@ -1,11 +1,11 @@
-//! Instructions of operators: each has the operator's name and reason, and possibly a signature.
+//! Operator instructions. Each carries the operator's name and reason, and optionally a signature.
 //!
 //! | module | what it holds |
 //! |---|---|
-//! | `key` | an operator's key, and signatures with it |
-//! | `client` | sends an instruction until the supervisors have decided, and shows the result |
-//! | `nodes` | which nodes work |
-//! | `approve` | a second operator approves an instruction |
+//! | `key` | operator keys and signing |
+//! | `client` | retransmits an instruction until the supervisors decide, and fetches the result |
+//! | `nodes` | promoting, draining and returning nodes |
+//! | `approve` | approval of an instruction by a second operator |
 
 mod approve;
 mod client;
@@ -26,10 +26,12 @@ use watch::monitor::ClusterMonitor;
 use wire::operators::OperatorAction;
 use wire::{Nanos, OperatorName, ReasonText, TextError};
 
-/// An instruction is valid for this time: longer than the console waits for a result, and too short to be replayed later.
+/// How long an instruction stays valid: longer than the console waits for a result, but short enough to
+/// prevent a later replay.
 const VALID_FOR: Nanos = Nanos(60 * Nanos::SECOND.0);
 
-/// Longer than the election of a supervisor, and its next report.
+/// How long to wait for the cluster's instance id. This allows for a supervisor election and the new leader's
+/// first report.
 const INSTANCE_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 /// Parses `--by`.
@@ -68,7 +70,8 @@ pub struct Identity {
     /// The operator's key, made by `lockstep operator`. Required if the configuration lists operators.
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
-    /// Write the instruction into this file instead of sending it. A second operator can `lockstep approve` it within a day.
+    /// Write the instruction into this file instead of sending it. A second operator can `lockstep approve`
+    /// it within a day.
     #[arg(long, value_name = "FILE")]
     pub hand_over: Option<PathBuf>,
     /// Do not ask for a confirmation.
@@ -77,12 +80,13 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Name and reason, for commands of the log.
+    /// The operator's name and reason, as recorded in a command.
     pub fn act(&self) -> OperatorAction {
         OperatorAction { by: self.by, why: self.why }
     }
 
-    /// Signs an instruction. Returns `None` if it was written into a file for another operator.
+    /// Builds an instruction and signs it if a key was given. Returns `None` if `--hand-over` wrote it to a
+    /// file for a second operator instead.
     pub fn sign(
         &self,
         monitor: &mut ClusterMonitor,
@@ -90,7 +94,8 @@ impl Identity {
     ) -> anyhow::Result<Option<SignedInstruction>> {
         let (cluster, now) = (self.cluster_to_sign_for(monitor)?, monitor.now());
         let valid_for = if self.hand_over.is_some() { instruction::MAX_VALIDITY } else { VALID_FOR };
-        // A minute less than the maximum, since clocks differ.
+        // Keep a handed-over instruction one minute below the maximum validity, so that clock skew cannot
+        // push it over the limit.
         let until = Nanos(now.0 + valid_for.0 - if self.hand_over.is_some() { VALID_FOR.0 } else { 0 });
         let instruction =
             Instruction { cluster, id: rand::random(), until, by: self.by, why: self.why, request: what };
@@ -108,7 +113,8 @@ impl Identity {
         Ok(None)
     }
 
-    /// A signature is to be valid for this cluster alone, and not for a rehearsal with the same name and operators.
+    /// The cluster id to put in the instruction. A signed instruction uses the instance id if it is
+    /// available, so that it is not also valid for a rehearsal cluster with the same name and operators.
     fn cluster_to_sign_for(&self, monitor: &mut ClusterMonitor) -> anyhow::Result<u64> {
         let name = monitor.configuration.cluster_id();
         if self.key.is_none() {
@@ -133,7 +139,8 @@ impl Identity {
     }
 }
 
-/// Asks for a confirmation by exactly these words. Anything else is an error, so that a script notices it.
+/// Prompts the user to confirm by typing exactly `words`. Any other input is an error, so that a script fails
+/// visibly.
 pub fn confirm(question: &str, words: &str) -> anyhow::Result<()> {
     let mut out = launcher::stdout();
     write!(out, "{question} Type \"{words}\" to confirm: ")?;

@@ -1,4 +1,4 @@
-//! `lockstep promote`, `drain` and `return`: which nodes work.
+//! `lockstep promote`, `drain` and `return`, which control which nodes are active.
 
 use super::{ClusterArgs, Identity, InstructionClient};
 use cluster::Schema;
@@ -25,7 +25,8 @@ pub struct NodeCommandArgs {
 pub enum NodeCommand {
     /// Makes this sequencer the leader, or this engine the hot one.
     Promote(NodeCommandArgs),
-    /// Moves the work of this node to another one, and waits until it has none. Then it can be stopped without an interruption.
+    /// Moves the work of this node to another one, and waits until it has none. Then it can be stopped
+    /// without an interruption.
     Drain(NodeCommandArgs),
     /// Lets a drained node work again, or a removed one vote again.
     Return(NodeCommandArgs),
@@ -52,7 +53,7 @@ impl NodeCommand {
     }
 }
 
-/// Describes the effect.
+/// Describes the effect of a node operation, for the confirmation prompt.
 pub fn in_words(staffing: NodeOperation, monitor: &ClusterMonitor) -> String {
     let name = monitor.name(staffing.node());
     match staffing {
@@ -119,14 +120,16 @@ pub fn submit(
     Ok(())
 }
 
-/// Whether a node does the work of its role, according to its last status.
+/// Whether a node's last status shows it as active: a sequencer that leads, a hot engine, or a gateway with
+/// sessions. Other roles always count as active.
 fn is_working(monitor: &ClusterMonitor, node: NodeId) -> bool {
     match monitor.board.status(node).map(|status| &status.detail) {
         Some(Detail::Sequencer { leads, .. }) => *leads,
         Some(Detail::Engine { mode, .. }) => *mode == EngineMode::Hot,
         Some(Detail::Gateway { sessions, .. }) => *sessions > 0,
         Some(_) => true,
-        // A node without a status may be working, except for a gateway: one that is gone has no sessions.
+        // Assume that a node that has not reported may be active. A gateway is the exception, since one that
+        // is down has no sessions.
         None => monitor.configuration.node_by_id(node).is_some_and(|entry| entry.role != Role::Gateway),
     }
 }

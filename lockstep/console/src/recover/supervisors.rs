@@ -1,4 +1,5 @@
-//! The part of `lockstep recover` for supervisors that have a new store and wait for a peer that is gone.
+//! The part of `lockstep recover` for supervisors that started with an empty store and will not vote until
+//! they hear from a missing peer.
 
 use crate::operator::Identity;
 use anyhow::{Context, ensure};
@@ -20,7 +21,8 @@ pub(super) fn waiting(monitor: &ClusterMonitor) -> Vec<(&NodeEntry, String)> {
     monitor.configuration.nodes_of(Role::Supervisor).filter_map(|node| Some((node, problem(node)?))).collect()
 }
 
-/// Explains the wait. If an operator accepts the loss, lets the waiting supervisors of this host vote.
+/// Explains why the supervisors are waiting. If the operator accepts the loss, writes a waiver that lets
+/// those on this host vote.
 pub(super) fn recover(
     monitor: &ClusterMonitor,
     identity: Option<&Identity>,

@@ -11,7 +11,7 @@ use std::ops::ControlFlow;
 use std::path::PathBuf;
 use wire::{Event, Nanos, Seq};
 
-/// Frames between two readings of the clock.
+/// The number of frames between clock reads for progress reports.
 const CLOCK_INTERVAL: u64 = 4_096;
 
 /// The options of the command.
@@ -46,11 +46,11 @@ pub struct ReplayArgs {
     show: Option<u64>,
 }
 
-/// The application whose log is executed.
+/// The application-specific parts of `lockstep replay`.
 pub struct Replayed<M: Machine> {
-    /// Its schema.
+    /// The application's schema.
     pub schema: &'static dyn Schema,
-    /// The configuration of its machine, from that of the cluster if one is named.
+    /// Builds the state machine's configuration, from the cluster's if one was given.
     pub config: fn(Option<&Configuration>) -> M::Config,
     /// Prints an event on which two builds differ.
     pub show_event: fn(&Event<'_>, &mut dyn Write) -> anyhow::Result<()>,
@@ -90,7 +90,7 @@ impl ReplayArgs {
                 if passed >= Nanos::SECOND {
                     let rate = (frames - before) as f64 / (passed.0 as f64 / 1e9);
                     (last_report, before) = (clock.now(), frames);
-                    // A line that cannot be shown is no reason to stop.
+                    // Failing to print progress should not abort the replay.
                     let _ = writeln!(
                         std::io::stderr(),
                         "  {frames} frames, at {}, {rate:.0} a second",
@@ -168,7 +168,7 @@ fn show<M: Machine>(replayed: &Replayed<M>, replica: &Replica<M>, out: &mut dyn 
     }
     for bytes in replica.events().map(<[u8]>::to_vec) {
         let mut bytes = bytes;
-        // The event has no sender, but needs a checksum to be read.
+        // Set a dummy publisher. That also writes the checksum, without which the event cannot be parsed.
         wire::event::set_publisher(&mut bytes, wire::event::PublishingEngine::default());
         let event = Event::read(&bytes).context("an event of this build")?;
         (replayed.show_event)(&event, out)?;

@@ -1,4 +1,5 @@
-//! Two builds run over the same log, each in processes of its own: finds the first position at which they differ, and shows the events of each there.
+//! Replays the same log with two builds in child processes, finds the first position at which they diverge,
+//! and shows each build's events there.
 
 use anyhow::{Context, ensure};
 use cluster::Schema;
@@ -11,7 +12,8 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::str::FromStr;
 use wire::{Chain, Digest, Epoch, Nanos, Position, Seq};
 
-/// The running digest at a position. As text: sequence number, epoch, chain and digest, the last two in hexadecimal.
+/// The running digest at a position. As text: sequence number, epoch, chain and digest, the last two in
+/// hexadecimal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The position.
@@ -27,7 +29,7 @@ impl fmt::Display for Checkpoint {
     }
 }
 
-/// A line is no checkpoint.
+/// The error for a line that does not parse as a checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("\"{0}\" is not a position with a digest: is it a build of `lockstep` that knows `replay`?")]
 pub struct InvalidCheckpoint(String);
@@ -53,18 +55,18 @@ impl FromStr for Checkpoint {
 pub enum Outcome {
     /// All checkpoints are equal.
     Agree {
-        /// Their number.
+        /// The number of checkpoints compared.
         checkpoints: u64,
-        /// The last one, if there is any.
+        /// The last checkpoint, if any.
         last: Option<Checkpoint>,
     },
-    /// The first checkpoints that differ.
+    /// The streams diverge.
     Differ {
-        /// The last equal one.
+        /// The last checkpoint on which they agreed.
         same: Option<Checkpoint>,
-        /// That of the first stream; `None` at its end.
+        /// The old stream's first differing checkpoint, or `None` if that stream has ended.
         old: Option<Checkpoint>,
-        /// That of the second stream.
+        /// The new stream's first differing checkpoint, or `None` if that stream has ended.
         new: Option<Checkpoint>,
     },
 }
@@ -89,13 +91,14 @@ pub fn compare<E>(
     }
 }
 
-/// Frames between two checkpoints of the first pass.
+/// The number of frames between checkpoints in the coarse first pass. A second pass narrows a difference down
+/// to one frame.
 const INTERVAL: u64 = 1_024;
 
-/// The log for a comparison.
+/// The log and settings with which two builds are compared.
 #[derive(Clone, Debug)]
 pub struct Comparison<'a> {
-    /// The log's application.
+    /// The schema of the application that wrote the log.
     pub schema: &'static dyn Schema,
     /// The log's directory.
     pub log: &'a Path,
@@ -133,7 +136,7 @@ impl BuildRun {
         Ok(Self { name: build.display().to_string(), child, lines: BufReader::new(out).lines() })
     }
 
-    /// Starts a build that prints a checkpoint every so many frames, from a number on.
+    /// Starts a build that prints a checkpoint every `every` frames, beginning at frame `from`.
     fn checkpoints(build: &Path, comparison: &Comparison<'_>, from: Seq, every: u64) -> anyhow::Result<Self> {
         let (from, every) = (from.0.to_string(), every.to_string());
         Self::start(
@@ -145,7 +148,7 @@ impl BuildRun {
 }
 
 impl BuildRun {
-    /// Waits for the end of the process. An error if it failed.
+    /// Waits for the process to exit, and fails if it did not succeed.
     fn finish(mut self) -> anyhow::Result<()> {
         let status = self.child.wait()?;
         ensure!(status.success(), "{} ended ({status})", self.name);
@@ -153,7 +156,8 @@ impl BuildRun {
     }
 }
 
-/// If a build cannot continue, its stream ends, which is a difference. Its error is on standard error.
+/// If a build fails, its stream simply ends early, which counts as a difference. The build prints its own
+/// error to standard error.
 impl Iterator for BuildRun {
     type Item = anyhow::Result<Checkpoint>;
 

@@ -1,5 +1,9 @@
-//! What this node has answered although its own state does not show it yet: the events of an answered request
-//! arrive up to `timing.lead` later. Reads wait for them, and an order can be changed at once.
+//! Read-your-writes consistency for orders.
+//!
+//! The node responds to an order as soon as the gateway reports it, but the order's events reach the node's
+//! state up to `timing.lead` later. This module bridges that gap. Reads wait until the state has applied
+//! those events. The reported orders are cached meanwhile, so that a client can replace or cancel one without
+//! waiting.
 
 use crate::app::App;
 use crate::json::{Decimals, Order, Status, average_price, names};
@@ -13,23 +17,24 @@ use tokio::time::{Instant, sleep};
 use wire::terms::Terms;
 use wire::{ClOrdId, Nanos, OrderId, Outbound, Qty, SessionId};
 
-/// The time limit for events that must arrive, and the interval at which the state is read.
+/// How long a request waits for expected events to reach the state.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
-/// Events that have not arrived by then are lost. Others are late, while the node looks for a logger or the host is busy.
+/// Expected events that are still missing after this long are considered lost. Shorter delays can occur while
+/// the node looks for a logger or the host is busy.
 const LOST_AFTER: Nanos = Nanos(15 * Nanos::SECOND.0);
 
-/// An order as its owner knows it.
+/// An order as last reported to its owner, which may be ahead of this node's state.
 #[derive(Clone, Debug)]
 pub(crate) struct KnownOrder {
-    /// The session or key that has it at the exchange.
+    /// The session or API key that owns the order in the engine.
     pub(crate) owner: SessionId,
-    /// Its present ClOrdID, by which the exchange finds it.
+    /// The order's current ClOrdID, by which the engine looks it up.
     pub(crate) cl_ord_id: ClOrdId,
     /// The ClOrdID with which it was entered.
     pub(crate) entered_as: ClOrdId,
     pub(crate) terms: Terms,
-    /// Those of its instrument.
+    /// The price and quantity decimals of the order's instrument.
     pub(crate) decimals: Decimals,
     pub(crate) json: Order,
 }
@@ -51,21 +56,22 @@ impl KnownOrder {
     }
 }
 
-/// The answered orders whose events have not arrived.
+/// Orders that were acknowledged to clients, but whose events have not reached this node's state yet.
 #[derive(Debug, Default)]
 pub(crate) struct AnsweredOrders {
-    /// The highest event of any of them.
+    /// The highest event number that any response has reflected. Reads wait until the state reaches it.
     last: AtomicU64,
-    /// The event that reads have waited for in vain, and since when.
+    /// The event number that reads have timed out waiting for, and the time of the first timeout.
     late: Mutex<Option<(u64, Nanos)>>,
     orders: Mutex<Orders>,
 }
 
 #[derive(Debug, Default)]
 struct Orders {
-    /// With the last event of each. A tree moves its values whenever it changes, so they are boxed.
+    /// Each order with the number of its last event. The orders are boxed because a B-tree moves its values
+    /// on insertion and removal.
     by_id: BTreeMap<(SessionId, OrderId), (Outbound, Box<KnownOrder>)>,
-    /// In the order of the answers, which is nearly that of their events.
+    /// The eviction queue. It is in response order, which is nearly event order.
     answers: VecDeque<(Outbound, SessionId, OrderId)>,
 }
 
@@ -74,7 +80,7 @@ impl Orders {
         while let Some(&(event, session, id)) = self.answers.front().filter(|(event, ..)| *event <= position)
         {
             self.answers.pop_front();
-            // A later answer may have replaced it.
+            // Keep the entry if a later response for the same order has replaced it.
             if self.by_id.get(&(session, id)).is_some_and(|(last, _)| *last == event) {
                 self.by_id.remove(&(session, id));
             }
@@ -83,7 +89,8 @@ impl Orders {
 }
 
 impl AnsweredOrders {
-    /// Records an answered order. `position` is the last event that the state has.
+    /// Caches an acknowledged order, and evicts those that the state has caught up with. `position` is the
+    /// last event that the state has applied.
     pub(crate) fn record(
         &self,
         position: Outbound,
@@ -98,12 +105,13 @@ impl AnsweredOrders {
         orders.answers.push_back((report.event, session, report.order));
     }
 
-    /// Records that something was answered up to this event.
+    /// Records that a response reflects this event, so that later reads wait for it.
     pub(crate) fn record_event(&self, event: Outbound) {
         self.last.fetch_max(event.0, Ordering::AcqRel);
     }
 
-    /// An order of this session as it stands, though the state may not show it yet.
+    /// The latest known version of a session's order: from the cache if that is ahead of the state, otherwise
+    /// from the state.
     pub(crate) fn find(&self, state: &ExchangeState, session: SessionId, id: OrderId) -> Option<KnownOrder> {
         let orders = self.orders.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((_, order)) =
@@ -125,7 +133,7 @@ impl AnsweredOrders {
         })
     }
 
-    /// Waits until the state has everything that was answered. Returns false if it does not get there.
+    /// Waits until the state includes the effects of all responses so far. Returns false on timeout.
     pub(crate) async fn arrived(app: &App) -> bool {
         let last = app.answered.last.load(Ordering::Acquire);
         if app.state().place.outbound.0 >= last {
@@ -137,7 +145,8 @@ impl AnsweredOrders {
             let now = app.clock.now();
             let mut late = app.answered.late.lock().unwrap_or_else(PoisonError::into_inner);
             match *late {
-                // They were lost with the loggers (`lockstep recover`), and later ones have their numbers.
+                // Stop waiting for these events. They were lost with the loggers (`lockstep recover`), and
+                // later events reuse their numbers.
                 Some((event, since)) if event == last && now.since(since) >= LOST_AFTER => {
                     let _ = app.answered.last.compare_exchange(last, 0, Ordering::AcqRel, Ordering::Acquire);
                 }
@@ -149,7 +158,7 @@ impl AnsweredOrders {
     }
 }
 
-/// Waits until the state has what is searched.
+/// Polls the state until `search` finds something. Returns `None` after `EVENT_TIMEOUT`.
 pub(crate) async fn wait_for<T>(app: &App, mut search: impl FnMut(&ExchangeState) -> Option<T>) -> Option<T> {
     let until = Instant::now() + EVENT_TIMEOUT;
     loop {

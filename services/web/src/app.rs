@@ -33,19 +33,20 @@ pub(crate) struct App {
     pub(crate) payments: Option<crate::api::funding::Payments>,
     pub(crate) answered: AnsweredOrders,
     pub(crate) probes: crate::api::wallet::position::Probes,
-    /// The coordinators that have polled lately.
+    /// The cross-cluster transfer coordinators that have polled this node recently.
     pub(crate) shares: Mutex<transit::Shares>,
-    /// The changes of orders that are in progress.
+    /// The order-changing requests that are in progress.
     pub(crate) changes: RequestQueue,
     pub(crate) deadlines: Deadlines,
     pub(crate) requests: RateLimiter,
-    /// What reads and subscriptions cost. It is counted apart, so that they never keep a client from cancelling.
+    /// The rate limiter for reads and subscriptions. It is separate from `requests`, so that heavy reading
+    /// never keeps a client from cancelling.
     pub(crate) reads: RateLimiter,
-    /// What the updates of private channels cost.
+    /// The rate limiter for updates on private channels.
     pub(crate) updates: RateLimiter,
     /// The runtime that answers reads, and sends updates.
     pub(crate) reader: tokio::runtime::Handle,
-    /// For requests without an Idempotency-Key.
+    /// Generates ClOrdIDs for requests without an Idempotency-Key.
     pub(crate) cl_ord_ids: ClOrdIdGenerator,
     pub(crate) hashed_keys: Arc<HashedKeys>,
     pub(crate) nodes: Arc<Nodes>,
@@ -55,13 +56,14 @@ pub(crate) struct App {
 pub(crate) type Nodes = Mutex<BTreeMap<NodeId, Status>>;
 
 impl App {
-    /// The exchange's state. The lock must be released quickly, because it blocks the events.
+    /// Read-locks the exchange's state. Release the guard quickly: no events can be applied while it is held.
     pub(crate) fn state(&self) -> RwLockReadGuard<'_, ExchangeState> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Turns records into what a client is shown. Events, and so the answers to orders, wait for the lock, so it is released after every
-    /// few. Call it without the lock.
+    /// Converts records to their API representation, releasing the state lock after every few. Holding it
+    /// throughout would delay events, and with them the responses to orders. The caller must not hold the
+    /// lock.
     pub(crate) fn show<R, T>(&self, records: &[R], mut show: impl FnMut(&R, &ExchangeState) -> T) -> Vec<T> {
         const AT_ONCE: usize = 32;
         let mut shown = Vec::with_capacity(records.len());

@@ -1,4 +1,5 @@
-//! What the public sees of an auction's call: the price at which it would trade now, and why and how long it lasts.
+//! Public data about an auction's call phase: the indicative price, the reason for the call, and its earliest
+//! end.
 
 use crate::json::{Decimals, Side, millis};
 use crate::state::ExchangeState;
@@ -23,12 +24,13 @@ pub(crate) enum CallReason {
     MarketOrderExtension,
 }
 
-/// The reason and the earliest end of each call that ends by itself. Its real end is not kept, since clients must not learn it.
+/// The reason and earliest end of each auction call that ends automatically. The actual end time is not
+/// stored, because clients must not learn it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Calls(pub(crate) BTreeMap<InstrumentId, (u8, Nanos)>);
 
 impl Calls {
-    /// Applies the event of an instrument's new phase.
+    /// Records or clears an instrument's auction call when its trading phase changes.
     pub(crate) fn handle_phase(&mut self, instrument: InstrumentId, event: &Event<'_>) {
         match event.attachments().value::<Call>() {
             Some(call) => self.0.insert(instrument, (call.reason as u8, call.earliest)),
@@ -36,7 +38,7 @@ impl Calls {
         };
     }
 
-    /// The reason, and the earliest end in milliseconds.
+    /// The reason for an instrument's auction call, and its earliest end in Unix milliseconds.
     pub(crate) fn of(&self, instrument: InstrumentId) -> (Option<CallReason>, Option<u64>) {
         const REASONS: [(auction::CallReason, CallReason); 4] = [
             (auction::CallReason::VolatilityInterruption, CallReason::VolatilityInterruption),
@@ -69,7 +71,7 @@ pub(crate) struct Auction {
 }
 
 impl Auction {
-    /// `None` outside a call.
+    /// The indicative result of an instrument's auction, or `None` outside a call phase.
     pub(crate) fn of(instrument: &Instrument, state: &ExchangeState) -> Option<Self> {
         if !instrument.phase().is_call() {
             return None;

@@ -1,4 +1,5 @@
-//! The state of a web node as bytes. The files of the history stay where they are: the state says how far they are written.
+//! Serializes a web node's state for checkpoints. The history files are not copied: a checkpoint records how
+//! much of each had been written.
 
 use crate::history::{Checksums, LogKey, Owner, RecordLog};
 use crate::idempotency::ExecutedRequests;
@@ -11,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::customers::FIRST_CREATED;
 use wire::{Nanos, ParticipantId, SessionId};
 
-/// The version of the state. Additions at its end keep it, so that released checkpoints can be read.
+/// The checkpoint format version. Appending fields does not change it, so that checkpoints from earlier
+/// releases stay readable.
 pub(crate) const VERSION: u32 = 1;
 
 persist!(Currency { code, decimals });
@@ -164,7 +166,8 @@ impl Wallet {
 }
 
 impl ExchangeState {
-    /// Writes the state. It depends on whose past is kept.
+    /// Serializes the state. The result can differ between nodes, because it depends on whose history the
+    /// node keeps.
     pub(crate) fn save(&self, to: &mut Vec<u8>) {
         self.save_without_additions(to);
         self.wallet.save_additions(to);
@@ -193,7 +196,8 @@ impl ExchangeState {
         self.day_began.save(to);
     }
 
-    /// The part that checkpoints with short postings have too.
+    /// Serializes the prefix that this format shares with older checkpoints, which use the short posting
+    /// format.
     pub(crate) fn save_without_additions(&self, to: &mut Vec<u8>) {
         self.traders.save(to);
         self.participants.save(to);
@@ -214,7 +218,8 @@ impl ExchangeState {
         self.market_buys.0.save(to);
     }
 
-    /// Whether each token of this node's file was among `saved`, or has not been used elsewhere.
+    /// Whether the checkpoint has the full history of every token in this node's key file. That holds for a
+    /// token that is in `saved`, or that no other session logs on with.
     fn has_past_of_own_tokens(&self, saved: &[([u8; 32], SessionId)]) -> bool {
         let saved: BTreeSet<_> = saved.iter().collect();
         self.own_tokens.iter().all(|(token, &(session, _))| {
@@ -223,8 +228,9 @@ impl ExchangeState {
         })
     }
 
-    /// Marks what is kept from now on, and what the checkpoint lacks: because a release has written it, or the participant had no key. It
-    /// is fetched while the node answers.
+    /// Marks the history logs that this node keeps but the checkpoint does not cover, so that they are
+    /// rebuilt in the background. A log can be missing because an earlier release wrote the checkpoint
+    /// (`is_released`), or because its participant had no API key at the time.
     fn mark_lacking(&mut self, is_released: bool, new_participants: &BTreeSet<ParticipantId>) {
         let is_new = |owner: &ParticipantId| !self.serves_customers && new_participants.contains(owner);
         let lacks = |owner: &ParticipantId| self.keeps_past_of(*owner) && (is_released || is_new(owner));
@@ -248,10 +254,11 @@ impl ExchangeState {
         }
     }
 
-    /// Reads the state into one that has applied no event.
+    /// Loads a checkpoint into `self`, which must not have applied any event.
     ///
     /// # Errors
-    /// The bytes are no such state, or it lacks what the keys need and cannot be fetched later. Then this state must not be used.
+    /// The checkpoint is malformed, or lacks data that the API keys need and a rebuild cannot supply. After
+    /// an error, `self` must be discarded.
     pub(crate) fn restore(&mut self, from: &mut Reader<'_>) -> anyhow::Result<()> {
         let traders: BTreeSet<SessionId> = from.read()?;
         let participants: BTreeSet<ParticipantId> = from.read()?;
@@ -260,7 +267,7 @@ impl ExchangeState {
             "there were no API keys, so it does not have the ledger"
         );
         let (new_traders, new_participants) = (&self.traders - &traders, &self.participants - &participants);
-        // The past of owners whose keys were removed is kept on: they may get another one.
+        // Keep recording history for owners whose API keys were removed, since they may get a new key.
         self.traders.extend(traders);
         self.participants.extend(participants);
         self.sessions_with_orders = None;
@@ -273,7 +280,7 @@ impl ExchangeState {
         self.history.logs = from.read()?;
         self.corrections = from.read()?;
         (self.knows_long_ids, self.has_long_ids) = from.read()?;
-        // Earlier releases end before one of these.
+        // Checkpoints from earlier releases end before one of the following sections.
         if !from.is_empty() {
             self.wallet.accounts.moved = from.read()?;
         }
@@ -312,7 +319,8 @@ impl ExchangeState {
                 is_released = false;
             }
         }
-        // The oldest checkpoints have no time. The next event lowers the maximum to its own.
+        // The oldest checkpoints carry no time. Use the maximum for them; the next event lowers `day_began`
+        // to its own timestamp.
         let stand_in = if self.history.time == Nanos(0) { Nanos(u64::MAX) } else { self.history.time };
         self.day_began = if from.is_empty() { stand_in } else { from.read()? };
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");

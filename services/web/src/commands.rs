@@ -1,16 +1,18 @@
-//! Holds back the events of a command until its last one has arrived, so that readers never see a part of a command.
+//! Makes commands atomic for readers: buffers a command's events until the last one arrives, so that they are
+//! applied together.
 
 use wire::{Event, EventData, Seq};
 
-/// Beyond these bytes the events of a command are applied in parts, as at the end of a day with millions of orders. The events of a
-/// request to the ledger have far fewer, with the holds that expire before it.
+/// The most bytes buffered for one command. A larger command, such as an end of day with millions of orders,
+/// is applied in parts. A ledger request stays far below this limit, even with the events of the holds that
+/// expire before it.
 const MAX_HELD_LEN: usize = 32 << 20;
 
-/// Copies of events.
+/// Owned copies of events, stored back to back in one buffer.
 #[derive(Debug, Default)]
 pub(crate) struct EventList {
     bytes: Vec<u8>,
-    /// Where each event ends.
+    /// The end offset of each event in `bytes`.
     ends: Vec<usize>,
 }
 
@@ -20,12 +22,12 @@ impl EventList {
         self.ends.push(self.bytes.len());
     }
 
-    /// Their size in bytes.
+    /// The total size of the events in bytes.
     pub(crate) fn size(&self) -> usize {
         self.bytes.len()
     }
 
-    /// Passes them on, unless there are none, and forgets them.
+    /// Passes the events to `apply`, if there are any, and clears the list.
     pub(crate) fn flush<E>(&mut self, apply: &mut dyn FnMut(&[Event<'_>]) -> Result<(), E>) -> Result<(), E> {
         if self.ends.is_empty() {
             return Ok(());
@@ -49,7 +51,7 @@ pub(crate) struct CommandBuffer {
 }
 
 impl CommandBuffer {
-    /// Takes the next event, and passes on the events that can be applied now, one command at a time.
+    /// Accepts the next event, and calls `apply` once for each command whose events are now ready.
     pub(crate) fn push<E>(
         &mut self,
         event: &Event<'_>,
@@ -70,7 +72,7 @@ impl CommandBuffer {
     fn is_continued(&self, event: &Event<'_>) -> bool {
         let header = event.header();
         match event.data() {
-            // Released engines do not set the flag.
+            // Engines of earlier releases do not set the continuation flag, so also check the leg count.
             Ok(EventData::LegPosted(leg)) => header.is_continued() || leg.nth < leg.total,
             _ => header.is_continued() && self.held.size() < MAX_HELD_LEN,
         }

@@ -1,4 +1,5 @@
-//! What busts and corrections change of the past. The records of the history stay as they were written, and are amended when they are read.
+//! The effect of trade busts and corrections on history. History records are never rewritten; the amendments
+//! kept here are applied when the records are read.
 
 use crate::history::{HistoricTrade, LogKey, RECORDS_PER_READ};
 use crate::state::ExchangeState;
@@ -12,15 +13,15 @@ use wire::terms::Side;
 use wire::{Event, InstrumentId, Money, Nanos, OrderId, Price, Qty, TradeId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The longer candles, each with the one that it is made of.
+/// Each longer candle resolution, paired with the shorter one that it is aggregated from.
 const MADE_OF: [(Resolution, Resolution); 5] = {
     use Resolution::{Day, FiveMinutes, Hour, Minute, Month, Week};
     [(FiveMinutes, Minute), (Hour, FiveMinutes), (Day, Hour), (Week, Day), (Month, Day)]
 };
-/// The most parts of a candle.
+/// The most shorter candles that make up one longer candle: the days of a month.
 const MAX_PARTS: u64 = 31;
 
-/// How a trade stands after a correction.
+/// A trade's current terms after a correction or bust.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Correction {
     pub(crate) standing: TradeStatus,
@@ -40,17 +41,18 @@ impl Correction {
 #[repr(transparent)]
 struct AmendedOrder(OrderState);
 
-/// A candle by its beginning.
+/// Identifies a candle by instrument, resolution and start time.
 type CandleKey = (InstrumentId, Resolution, Nanos);
 
-/// The orders and candles that differ from their records.
+/// The orders and candles whose history records are outdated because of a bust or correction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Amendments {
-    /// Those that had ended.
+    /// The amended state of orders that had already finished.
     orders: BTreeMap<OrderId, AmendedOrder>,
-    /// `None` for one in which no trade stands.
+    /// The recomputed candles. `None` means that all of a candle's trades were busted.
     candles: BTreeMap<CandleKey, Option<Candle>>,
-    /// The times of changed trades whose candles are still to be computed. That reads files, so it is not done with the event.
+    /// The times of busted or corrected trades whose candles still need recomputing. Recomputing reads files,
+    /// so it is deferred until after the event has been applied.
     stale: BTreeSet<(InstrumentId, Nanos)>,
 }
 
@@ -58,7 +60,7 @@ persist!(Correction { standing, price, qty, fees });
 persist_bytes!(AmendedOrder);
 persist!(Amendments { orders, candles, stale });
 
-/// A candle with the trades of a later one.
+/// Merges a later candle into an earlier one.
 pub(crate) fn extended(candle: Candle, later: Candle) -> Candle {
     Candle {
         high: candle.high.max(later.high),
@@ -75,7 +77,7 @@ fn of_trade(begin: Nanos, price: Price, volume: Qty) -> Candle {
 }
 
 impl Amendments {
-    /// A finished order as it stands.
+    /// Applies any later bust or correction to a finished order.
     pub(crate) fn order(&self, ended: OrderView) -> OrderView {
         let Some(&AmendedOrder(OrderState { cum, notional, status, .. })) = self.orders.get(&{ ended.order })
         else {
@@ -84,7 +86,7 @@ impl Amendments {
         OrderView { cum, notional, status, ..ended }
     }
 
-    /// A candle as it stands; `None` if all its trades were busted.
+    /// Applies any bust or correction to a recorded candle. Returns `None` if all its trades were busted.
     pub(crate) fn candle(
         &self,
         instrument: InstrumentId,
@@ -94,7 +96,7 @@ impl Amendments {
         self.candles.get(&(instrument, resolution, candle.begin)).copied().unwrap_or(Some(*candle))
     }
 
-    /// How many candles have no trade left.
+    /// The number of candles whose trades were all busted.
     pub(crate) fn empty_candles(&self, instrument: InstrumentId, resolution: Resolution) -> usize {
         let all = self
             .candles
@@ -121,7 +123,7 @@ impl Amendments {
 }
 
 impl ExchangeState {
-    /// Takes the event that busts or corrects one side of a trade.
+    /// Applies an event that busts or corrects one side of a trade.
     pub(crate) fn correct(&mut self, event: &Event<'_>, side: &TradeSide, standing: TradeStatus) {
         let correction = Correction { standing, price: side.price, qty: side.qty, fees: [None; 2] };
         let known = self.corrections.entry(side.trade).or_insert(correction);
@@ -144,7 +146,7 @@ impl ExchangeState {
         self.corrections.get(&trade)
     }
 
-    /// The candles in memory as they stand, the oldest first.
+    /// The in-memory candles with busts and corrections applied, oldest first.
     pub(crate) fn recent_candles(
         &self,
         instrument: InstrumentId,
@@ -154,7 +156,7 @@ impl ExchangeState {
         candles.filter_map(move |candle| self.amendments.candle(instrument, resolution, candle))
     }
 
-    /// The amendments with the candles of all changed trades.
+    /// Returns a copy of the amendments in which all stale candles have been recomputed.
     pub(crate) fn amend_candles(&self) -> Amendments {
         let mut amendments = self.amendments.clone();
         for (instrument, at) in std::mem::take(&mut amendments.stale) {
@@ -186,7 +188,8 @@ impl ExchangeState {
                         .collect()
                 }
             };
-            // Old trades may have been removed, or the log's time taken back.
+            // Amend the candle only if the parts account for all its trades. Retention may have removed old
+            // trades, or the log's time may have been set back.
             let recorded = self.recorded_candles(instrument, resolution, (resolution, begin))?;
             if recorded
                 .first()
@@ -201,7 +204,8 @@ impl ExchangeState {
         Ok(())
     }
 
-    /// The trades of a candle, in parts: how many were recorded, and those that stand.
+    /// Reads a candle's trades in chunks. For each chunk, returns the number of recorded trades and their
+    /// aggregate after busts and corrections.
     fn trades_within(
         &self,
         instrument: InstrumentId,
@@ -222,7 +226,7 @@ impl ExchangeState {
         (first..end).step_by(RECORDS_PER_READ as usize).map(part).collect()
     }
 
-    /// The candles, as they were recorded, within the one of a resolution that begins at a time.
+    /// The unamended candles of `resolution` that fall within the `outer` candle starting at `begin`.
     fn recorded_candles(
         &self,
         instrument: InstrumentId,

@@ -1,5 +1,8 @@
-//! Dead man's switches. The engine keeps them, so they hold without a living web node: one for each key, and one for each key and web
-//! node. The latter has the earliest deadline of the key's connections with cancel on disconnect at that node.
+//! Dead man's switches, which cancel an API key's orders when a deadline passes.
+//!
+//! The timers run in the engine, so they fire even if the web node dies. Each key has one switch of its own,
+//! plus one per web node. The per-node switch is set to the earliest deadline among the key's
+//! cancel-on-disconnect connections to that node.
 
 use crate::api::trading;
 use crate::api::{Code, Problem, Trader};
@@ -17,21 +20,23 @@ use wire::{ClOrdId, Nanos, SessionId};
 pub(crate) const MAX_TIMEOUT_MS: u64 = 86_400_000;
 /// The time limit for waiting for earlier requests of the session.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
-/// The ClOrdIDs that a session's requests use in turn. The state remembers each one for the day, so they must not all be new.
+/// The number of ClOrdIDs that a session's deadline requests rotate through. The state keeps every ClOrdID
+/// for the trading day, so a new one per request would keep growing it.
 const CL_ORD_IDS: usize = 16;
 
-/// The number of a WebSocket.
+/// Identifies a WebSocket connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Connection(pub(crate) u64);
 
-/// The deadlines of the keys that have had one. A key is locked while its request is in flight, so the engine gets them in order.
+/// The deadlines of each API key that has ever set one. A key's entry stays locked while its request is in
+/// flight, so the engine receives the key's requests in order.
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines(Mutex<BTreeMap<SessionId, Arc<Mutex<SessionDeadlines>>>>);
 
 #[derive(Debug, Default)]
 struct SessionDeadlines {
     deadlines: BTreeMap<Connection, Nanos>,
-    /// The deadline that the engine was sent, and the time by which it has passed there too.
+    /// The deadline last sent to the engine, and the latest time at which the engine's timer for it expires.
     armed: Option<(Nanos, Nanos)>,
     cl_ord_ids: Vec<ClOrdId>,
 }
@@ -57,7 +62,7 @@ impl Deadlines {
         })
     }
 
-    /// Sets the key's own switch; 0 turns it off.
+    /// Sets the API key's own dead man's switch to fire in `ms` milliseconds; 0 disarms it.
     pub(crate) async fn set_for_key(app: &App, trader: Trader, ms: u64) -> Result<(), Problem> {
         Self::lock(app, trader)
             .await?
@@ -74,7 +79,8 @@ impl Deadlines {
     ) -> Result<(), Problem> {
         let mut session = Self::lock(app, trader).await?;
         let now = app.clock.now();
-        // A deadline that has passed here must not be replaced before it passes at the engine.
+        // The armed deadline has passed here, but perhaps not yet in the engine. Wait for it to fire, because
+        // replacing it now would skip the cancellation.
         if let Some((_, latest)) = session.armed.filter(|(armed, latest)| (*armed..*latest).contains(&now)) {
             sleep(Duration::from_nanos(latest.since(now).0)).await;
         }
@@ -83,7 +89,7 @@ impl Deadlines {
         deadlines.retain(|other, deadline| *other != owner && *deadline > now);
         deadlines.extend(deadline.map(|deadline| (owner, deadline)));
         let earliest = deadlines.values().min().copied();
-        // 0 would disarm the switch.
+        // Send at least 1 ms while there is a deadline, because 0 disarms the switch.
         let delay_ms = earliest.map_or(0, |earliest| earliest.since(now).0.div_ceil(Nanos::MILLI.0).max(1));
         let sent =
             session.send(app, trader, CancelScope::SessionAfter { ms: delay_ms, is_of_node: true }).await;

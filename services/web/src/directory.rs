@@ -1,4 +1,5 @@
-//! What only operators ask for: the names and states of participants and sessions, the limits of accounts, and the audit trail.
+//! State that only the admin API reads: the names and statuses of participants and sessions, account limits,
+//! and the audit trail.
 
 use crate::history::{LogKey, Record};
 use crate::state::ExchangeState;
@@ -23,7 +24,7 @@ pub(crate) struct Participant {
     pub(crate) trading: Trading,
 }
 
-/// What an operator has set for an account in one instrument, or in all.
+/// An account's risk limits and permission, for one instrument or for all.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct Rights {
@@ -36,23 +37,25 @@ persist::persist_bytes!(Participant, Rights);
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Directory {
     pub(crate) participants: BTreeMap<ParticipantId, Participant>,
-    /// With the login of those that operators have created.
+    /// Each session's CompID, and its login if an operator created the session.
     pub(crate) sessions: BTreeMap<SessionId, (CompId, Option<SessionLogin>)>,
     pub(crate) trusted: BTreeMap<SessionId, TokenHash>,
     pub(crate) rights: BTreeMap<(AccountId, InstrumentId), Rights>,
     pub(crate) rules_7: SinceRules7,
 }
 
-/// It stands at the end of a checkpoint, where those of earlier releases lack it.
+/// Directory state added with rules version 7. It is saved separately, near the end of a checkpoint, because
+/// checkpoints from earlier releases do not have it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SinceRules7 {
-    /// The active rules; 0 if they were activated before such a checkpoint.
+    /// The active rules version, or 0 if it is unknown because the node started from a checkpoint without
+    /// this field.
     pub(crate) rules: u32,
     /// The signed instructions that wait for a second operator, with their expiry times.
     pub(crate) proposals: BTreeMap<u64, (Nanos, Bytes)>,
-    /// The defaults are those of participant 0.
+    /// Each customer's terms. Participant 0 holds the defaults.
     terms: BTreeMap<ParticipantId, StoredTerms>,
-    /// The balances that a bust or correction has left below zero. Some may be paid since.
+    /// The balances that a bust or correction has made negative. Some may have been repaid since.
     pub(crate) debts: BTreeSet<(AccountId, CurrencyId, InstrumentId)>,
 }
 
@@ -64,31 +67,32 @@ struct StoredTerms(CustomerTerms);
 
 persist::persist_bytes!(StoredTerms);
 
-/// Where the limits stand that customers have by default.
+/// The pseudo-account under which customers' default limits are stored.
 pub(crate) const CUSTOMERS: AccountId = AccountId(0);
 
 impl SinceRules7 {
-    /// The terms that hold for a customer; for participant 0, those of new ones.
+    /// A customer's effective terms, with defaults filled in. Participant 0 gives the terms for new
+    /// customers.
     pub(crate) fn terms_of(&self, customer: ParticipantId) -> CustomerTerms {
         let set = |of| self.terms.get(&of).map_or(CustomerTerms::UNSET, |stored| stored.0);
         set(customer).or(set(ParticipantId(0))).or(CustomerTerms::INITIAL)
     }
 }
 
-/// The beginning of the record that names a command's second operator.
+/// The prefix of the audit record that names the operator who approved a command.
 pub(crate) const APPROVED_BY: &str = "approved by ";
 
-/// The most bytes of what one event says. A longer text is cut.
+/// The maximum length of an audit record's text in bytes. Longer text is truncated.
 const MAX_TEXT_LEN: usize = 440;
 
-/// What one event of an operator's command says.
+/// An audit trail entry, describing one event of an operator's command.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct AuditRecord {
     pub(crate) at: Nanos,
-    /// The command.
+    /// The sequence number of the originating command.
     pub(crate) seq: Seq,
-    /// Empty if only another event of the command names the operator.
+    /// The operator's attribution. Empty if only another event of the same command carries it.
     pub(crate) act: OperatorAction,
     /// Padded with zeros.
     text: [u8; MAX_TEXT_LEN],
@@ -171,7 +175,8 @@ impl Directory {
 }
 
 impl ExchangeState {
-    /// Records an event that the rest of the state has applied, if an operator has caused it.
+    /// Updates the directory and, if an operator caused the event, the audit trail. The rest of the state
+    /// must have applied the event already.
     pub(crate) fn record_administration(&mut self, event: &Event<'_>) {
         let (header, Ok(data)) = (event.header(), event.data()) else { return };
         self.directory.apply(event, &data);
@@ -204,7 +209,7 @@ impl Names for ExchangeState {
         self.orders.instrument(id).map(|instrument| instrument.terms)
     }
 
-    /// A customer without a name goes by that of its first account.
+    /// A participant's name. An unnamed customer is shown by the name of its first account.
     fn participant(&self, id: ParticipantId) -> Option<String> {
         let own =
             self.directory.participants.get(&id).map(|found| found.name).filter(|name| !name.is_empty());

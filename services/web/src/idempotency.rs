@@ -1,8 +1,9 @@
-//! Idempotency keys: a request that comes again with its key is carried out once. How the header is read, and how a
-//! repetition is answered, stands in the crate `idempotency_key`, which payments use too.
+//! Idempotency keys for orders: a request that is retried with the same key executes only once. Header
+//! parsing and the responses to reused keys are in the `idempotency_key` crate, which the payment service
+//! shares.
 //!
-//! A key is the ClOrdID of its request, so the log remembers it: any web node recognises a repetition, also
-//! after a restart. [`ExecutedRequests`] has what each request did, whatever it was for.
+//! The key becomes the request's ClOrdID, so it is stored in the log. Any web node therefore recognises a
+//! retry, even after a restart. [`ExecutedRequests`] records the outcome of every kind of request.
 
 use crate::api::{Code, Problem};
 use crate::order_ids::LongId;
@@ -14,29 +15,33 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use wire::{ClOrdId, Nanos, SessionId};
 
-/// The header with the key.
+/// The name of the Idempotency-Key header.
 pub(crate) use idempotency_key::HEADER as IDEMPOTENCY_KEY;
 
 const RULES: Rules = Rules { longest: 128, in_progress: 409 };
 
-/// A key, and the ClOrdIDs that stand for it.
+/// An idempotency key and its encodings as a ClOrdID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct IdempotencyKey {
     /// The key without quotes.
     pub(crate) text: String,
-    /// The ClOrdIDs of orders with this key: the one for exchanges that know any id, the one for those that know long
-    /// ids, the one for others, and what a node of an earlier release makes of the key. A short key has the same four times.
+    /// The ClOrdIDs that an order with this key may have. All four are equal for a short key. By index:
+    ///
+    /// 0. for an exchange that accepts arbitrary ids;
+    /// 1. for one that accepts long ids;
+    /// 2. for one that accepts neither;
+    /// 3. as a web node of an earlier release encodes the key.
     pub(crate) cl_ord_ids: [ClOrdId; 4],
 }
 
 impl IdempotencyKey {
-    /// Reads the header. A quoted key is the same as the key alone.
+    /// Parses the Idempotency-Key header, if present. The quoted and unquoted forms of a key are equivalent.
     pub(crate) fn of_header(headers: &HeaderMap) -> Result<Option<Self>, Problem> {
         let Some(value) = headers.get(IDEMPOTENCY_KEY) else { return Ok(None) };
         Ok(Self::new(&RULES.read(value.as_bytes())?))
     }
 
-    /// Reads a field of a body.
+    /// Parses a key given in the request body's field `name`.
     pub(crate) fn of_field(name: &'static str, text: &str) -> Result<Self, Problem> {
         Self::new(text).ok_or_else(|| Problem::of_id(name, text))
     }
@@ -56,20 +61,20 @@ impl IdempotencyKey {
         })
     }
 
-    /// The string that must travel with this one of its ClOrdIDs.
+    /// The full key, if `cl_ord_id` is the hashed form that requires the string to be sent with the request.
     pub(crate) fn string_beside(&self, cl_ord_id: ClOrdId) -> Option<LongId> {
         (cl_ord_id.is_hashed() && cl_ord_id == self.cl_ord_ids[0]).then(|| LongId::new(&self.text))
     }
 
-    /// The ClOrdID of a request with this key.
+    /// The ClOrdID for a new request with this key, in the best encoding that the exchange supports.
     pub(crate) fn cl_ord_id(&self, state: &ExchangeState) -> ClOrdId {
         self.cl_ord_ids[if state.has_any_ids { 0 } else { 1 + usize::from(!state.has_long_ids) }]
     }
 }
 
-/// The first characters of ClOrdIDs that are UUIDs, by their versions from 1 on.
+/// The first character of a ClOrdID that encodes a UUID, indexed by the UUID's version minus one.
 const UUID_MARKS: &[u8; 8] = b"\"',~;=|\\";
-/// The printable characters without these marks, by their values as digits.
+/// The base-86 alphabet for UUIDs: the printable ASCII characters except `UUID_MARKS`.
 const UUID_DIGITS: &[u8; 86] =
     b"!#$%&()*+-./0123456789:<>?@ABCDEFGHIJKLMNOPQRSTUVWXYZ[]^_`abcdefghijklmnopqrstuvwxyz{}";
 const UUID_BASE: u128 = UUID_DIGITS.len() as u128;
@@ -78,7 +83,8 @@ fn looks_like_uuid(cl_ord_id: &[u8]) -> bool {
     cl_ord_id.len() == ClOrdId::MAX && UUID_MARKS.contains(&cl_ord_id[0])
 }
 
-/// Writes a UUID in 20 characters. Six of its bits are fixed, and its version is the first character.
+/// Losslessly encodes a UUID as a 20-character ClOrdID. The first character gives the version. The other 19
+/// hold the 122 bits that remain without the six version and variant bits.
 fn encode_uuid(text: &str) -> Option<ClOrdId> {
     let digits: String = text.split('-').collect();
     let value = u128::from_str_radix(&digits, 16).ok().filter(|value| format_uuid(*value) == text)?;
@@ -114,15 +120,16 @@ fn format_uuid(value: u128) -> String {
     parts.join("-")
 }
 
-/// The strings of the latest keys whose ClOrdIDs are hashes. Before rules 6 the log does not have them.
+/// A cache from hashed ClOrdIDs back to the most recent idempotency keys. Before rules version 6, the log has
+/// only the hashes.
 #[derive(Debug, Default)]
 pub(crate) struct HashedKeys(Mutex<(BTreeMap<ClOrdId, String>, VecDeque<ClOrdId>)>);
 
-/// The number of remembered texts. Beyond it the oldest are dropped.
+/// The capacity of `HashedKeys`. The oldest entry is evicted first.
 const MAX_HASHED_KEYS: usize = 1 << 16;
 
 impl HashedKeys {
-    /// Remembers the text of a key if its ClOrdID does not show it.
+    /// Caches a key's string, unless it can be decoded from the ClOrdID.
     pub(crate) fn remember(&self, cl_ord_id: ClOrdId, text: &str) {
         if text_of(cl_ord_id) == text {
             return;
@@ -139,19 +146,19 @@ impl HashedKeys {
         }
     }
 
-    /// The key that a ClOrdID stands for, if it is remembered.
+    /// The idempotency key for a ClOrdID, if it is cached.
     pub(crate) fn get(&self, cl_ord_id: ClOrdId) -> Option<String> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).0.get(&cl_ord_id).cloned()
     }
 }
 
-/// The key that a ClOrdID shows by itself.
+/// Decodes a ClOrdID to its idempotency key without any lookup. A hashed key comes out as its hash.
 pub(crate) fn text_of(cl_ord_id: ClOrdId) -> String {
     decode_uuid(cl_ord_id.as_bytes()).unwrap_or_else(|| cl_ord_id.text().to_string())
 }
 
-/// What the requests of this trading day did, by session and ClOrdID. `T` describes a request, so that a
-/// repetition can be told from another request.
+/// The requests executed in this trading day, by session and ClOrdID. `T` describes a request well enough to
+/// distinguish a retry from a different request with the same key.
 #[derive(Clone, Debug)]
 pub(crate) struct ExecutedRequests<T>(pub(crate) BTreeMap<(SessionId, ClOrdId), T>);
 
@@ -170,10 +177,10 @@ impl<T> ExecutedRequests<T> {
         self.0.get(&(session, cl_ord_id))
     }
 
-    /// The earlier request with this key if `is_same`; `None` if this is the first one.
+    /// Returns the earlier request that this one retries, or `None` if the key is unused.
     ///
     /// # Errors
-    /// The key was used for another request.
+    /// The key was used for a different request, according to `is_same`.
     pub(crate) fn find_repeated(
         &self,
         session: SessionId,
@@ -183,7 +190,8 @@ impl<T> ExecutedRequests<T> {
         Ok(repeated(self.get(session, cl_ord_id), |first| is_same(first))?)
     }
 
-    /// Begins a new trading day, in which keys can be used again.
+    /// Evicts the requests that `keep` does not select, so that their keys can be reused in the next trading
+    /// day.
     pub(crate) fn end_day(&mut self, keep: impl Fn(&T) -> bool) {
         self.0.retain(|_, request| keep(request));
     }
@@ -205,28 +213,28 @@ impl From<Refusal> for Problem {
     }
 }
 
-/// The key was used for another request.
+/// The error for an idempotency key that was already used for a different request.
 pub(crate) fn reused() -> Problem {
     Refusal::Reused.into()
 }
 
-/// The first request with the key has no answer yet.
+/// The error for a retry that arrives while the first request is still in progress.
 pub(crate) fn in_progress() -> Problem {
     RULES.in_progress().into()
 }
 
-/// Generates ClOrdIDs for requests without a key. No other process of a web node generates the same.
+/// Generates ClOrdIDs for requests without an idempotency key. They are unique across web node processes.
 #[derive(Debug)]
 pub(crate) struct ClOrdIdGenerator {
     process_key: [u8; blake3::OUT_LEN],
     next: AtomicU64,
 }
 
-/// Digits that cannot be confused with each other.
+/// Crockford's base-32 alphabet, which omits easily confused letters.
 const DIGITS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 impl ClOrdIdGenerator {
-    /// A generator for the process with this unique number.
+    /// Creates a generator. `process_key` must be unique to this process.
     #[must_use]
     pub(crate) fn new(process_key: u64) -> Self {
         Self { process_key: blake3::hash(&process_key.to_le_bytes()).into(), next: AtomicU64::new(0) }

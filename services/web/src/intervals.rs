@@ -1,4 +1,4 @@
-//! The lengths of candles. Those of 15 minutes and 4 hours are put together from shorter ones.
+//! Candle intervals. The 15-minute and 4-hour candles are aggregated from shorter ones on demand.
 
 use crate::corrections::extended;
 use market::{Candle, Resolution};
@@ -15,7 +15,7 @@ pub(crate) enum Interval {
 }
 
 impl Interval {
-    /// All lengths, the shortest first.
+    /// All intervals, shortest first.
     pub(crate) const ALL: [Self; 9] = [
         Self::Of(Resolution::Second),
         Self::Of(Resolution::Minute),
@@ -28,12 +28,12 @@ impl Interval {
         Self::Of(Resolution::Month),
     ];
 
-    /// All lengths by their names.
+    /// All intervals with their API names.
     pub(crate) fn names() -> [(&'static str, Self); Self::ALL.len()] {
         Self::ALL.map(|interval| (interval.name(), interval))
     }
 
-    /// The usual short name.
+    /// The interval's API name, such as `15m`.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Of(resolution) => resolution.name(),
@@ -42,7 +42,8 @@ impl Interval {
         }
     }
 
-    /// The candles that it consists of, and how many make one.
+    /// The stored resolution that this interval is built from, and how many of its candles make up one
+    /// interval.
     pub(crate) const fn parts(self) -> (Resolution, usize) {
         match self {
             Self::Of(resolution) => (resolution, 1),
@@ -60,7 +61,7 @@ impl Interval {
         Nanos(at.0 - at.0 % length)
     }
 
-    /// Puts candles of this length together from their parts, both the oldest first.
+    /// Aggregates shorter candles into candles of this interval. Input and output are ordered oldest first.
     pub(crate) fn merge(self, parts: impl IntoIterator<Item = Candle>) -> Vec<Candle> {
         let mut merged: Vec<Candle> = Vec::new();
         for part in parts {

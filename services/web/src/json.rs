@@ -1,6 +1,6 @@
-//! The JSON representation in responses and channels. Prices and amounts are decimal strings, because floats
-//! would round them. Times are milliseconds since the Unix epoch. Ids of orders and trades are texts, because
-//! they may exceed the precision of floats.
+//! The JSON representation used in responses and channels. Prices and amounts are decimal strings, because
+//! floats would round them. Order and trade ids are strings too, because they may exceed the precision of
+//! floats. Times are milliseconds since the Unix epoch.
 
 use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind};
 use crate::state::{ExchangeState, entered_as, unplaced};
@@ -15,7 +15,7 @@ use wire::{AccountId, ClOrdId, InstrumentId, Nanos, Notional, Price, Qty};
 
 pub(crate) use fix::amount::format as amount;
 
-/// The same without an allocation if it is short.
+/// Formats an amount as a decimal string, without allocating if the string is short.
 pub(crate) fn short_amount(value: wire::Money, decimals: u8) -> smol_str::SmolStr {
     thread_local!(static DIGITS: std::cell::RefCell<Vec<u8>> = const { std::cell::RefCell::new(Vec::new()) });
     DIGITS.with_borrow_mut(|digits| {
@@ -45,7 +45,7 @@ impl Decimals {
         self.shares_text(qty.0)
     }
 
-    /// A quantity with its decimals. Zero has none, so that clients can compare it with `"0"`.
+    /// Formats a quantity. Zero is written without decimals, so that clients can compare it with `"0"`.
     pub(crate) fn shares_text(self, units: impl Into<i128>) -> String {
         let units = units.into();
         if units == 0 { "0".to_owned() } else { amount(units, self.qty) }
@@ -56,7 +56,7 @@ pub(crate) const fn millis(at: Nanos) -> u64 {
     at.0 / Nanos::MILLI.0
 }
 
-/// Names for the values of a wire type, in both directions.
+/// Defines the JSON counterpart of a wire enum, with conversions in both directions.
 macro_rules! named_values {
     ($(#[$doc:meta])* $name:ident of $of:ty { $($(#[$vdoc:meta])* $variant:ident = $text:literal,)* }) => {
         $(#[$doc])*
@@ -235,7 +235,8 @@ pub(crate) struct Order {
     pub(crate) account: Option<String>,
 }
 
-/// A copy of an open order, which can be shown once the lock of the state is released.
+/// A copy of an open order, so that it can be converted to JSON later without holding the state lock in
+/// between.
 pub(crate) struct OrderCopy(OrderView, ClOrdId, Nanos);
 
 impl OrderCopy {
@@ -253,7 +254,7 @@ impl Order {
         Self::new(&known.view, entered_as(known), known.since, state)
     }
 
-    /// An order that ended earlier.
+    /// Converts a finished order from the history, applying any later bust or correction.
     pub(crate) fn of_finished(finished: &FinishedOrder, state: &ExchangeState) -> Self {
         Self::new(&state.amendments.order(finished.view), finished.entered_as, finished.since, state)
     }
@@ -326,7 +327,7 @@ pub(crate) struct Fill {
 }
 
 impl Fill {
-    /// An execution of the past, with its later correction.
+    /// Converts an execution from the history, applying any later bust or correction.
     pub(crate) fn of_record(record: &HistoricExecution, state: &ExchangeState) -> Self {
         let HistoricExecution { trade, order, at, instrument, side, order_type, liquidity, .. } = *record;
         let (symbol, decimals) = names(state, instrument);
@@ -457,7 +458,7 @@ impl Trade {
         }
     }
 
-    /// A trade of the past, with its later correction.
+    /// Converts a trade from the history, applying any later bust or correction.
     pub(crate) fn of_record(record: &HistoricTrade, decimals: Decimals, state: &ExchangeState) -> Self {
         let HistoricTrade { trade, at, price, qty, taker, .. } = *record;
         let correction = state.correction(trade);
@@ -474,7 +475,7 @@ impl Trade {
     }
 }
 
-/// A price and the quantity that shows there.
+/// A book level: the price and its displayed quantity.
 pub(crate) type Level = [String; 2];
 
 pub(crate) fn level(price: Price, qty: Qty, decimals: Decimals) -> Level {
@@ -516,8 +517,8 @@ impl Bar {
     }
 }
 
-/// The lowest price at which a new order can sell now and the highest at which one can buy, as far as bands and
-/// collar limit them.
+/// The lowest sell price and the highest buy price that the price bands and collar currently allow. `None`
+/// means no limit.
 pub(crate) fn price_limits(instrument: &Instrument) -> [Option<Price>; 2] {
     let (bands, tick) = (instrument.terms.bands, instrument.terms.tick);
     let is_collared = { bands.collar } != Price(0) && instrument.reference != Price(0);

@@ -1,16 +1,17 @@
-//! What the log says of API keys: those that operators have created, and which sessions of web nodes have the same token.
+//! API key state derived from the log: the keys that operators have created, and which web node sessions
+//! share a token.
 
 use persist::{Malformed, Persist, Reader};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::keys::{ApiKey, Scopes, TokenHash};
 use wire::{Event, ExtraEvent, Nanos, Outbound, SessionId};
 
-/// The keys and the tokens of sessions, up to one event.
+/// The API keys and the sessions' logon tokens, as of the last applied event.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Keyring {
     keys: BTreeMap<SessionId, ApiKey>,
     by_token: BTreeMap<TokenHash, SessionId>,
-    /// The token with which a session logs on, and the event since which it does.
+    /// Each session's logon token, and the number of the event that set it.
     logons: BTreeMap<SessionId, (TokenHash, Outbound)>,
     by_logon: BTreeSet<(TokenHash, Outbound, SessionId)>,
 }
@@ -41,7 +42,7 @@ impl Keyring {
         }
     }
 
-    /// The number of the key with this token, whether or not it is valid.
+    /// The id of the key with this token, even if the key is expired or revoked.
     pub(crate) fn find(&self, token: TokenHash) -> Option<SessionId> {
         self.by_token.get(&token).copied()
     }
@@ -55,14 +56,15 @@ impl Keyring {
         self.logons.get(&session).map(|(token, _)| *token)
     }
 
-    /// The sessions with the same token as this one, in the order in which they have first shown it. Without a token: only this one.
+    /// All sessions that share this session's token, ordered by when they first presented it. A session
+    /// without a token yields only itself.
     pub(crate) fn sharing(&self, session: SessionId) -> impl Iterator<Item = SessionId> + Clone {
         let token = self.logon_token(session);
         let all = token.into_iter().flat_map(move |token| self.logons_with(token));
         all.chain(token.is_none().then_some(session))
     }
 
-    /// The sessions that log on with this token, in the order in which they have first shown it.
+    /// The sessions that log on with this token, ordered by when they first presented it.
     pub(crate) fn logons_with(&self, token: TokenHash) -> impl Iterator<Item = SessionId> + Clone {
         let range = (token, Outbound(0), SessionId(0))..=(token, Outbound(u64::MAX), SessionId(u32::MAX));
         self.by_logon.range(range).map(|(.., session)| *session)

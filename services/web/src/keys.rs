@@ -1,4 +1,5 @@
-//! The node's file of secrets: API keys that each belong to a session, and the session that acts for the keys of the log.
+//! The node's key file. It holds API keys that each have a dedicated session, and the node's trusted session,
+//! which acts on behalf of the API keys stored in the log.
 //!
 //! ```toml
 //! [desk-1]                 # the key's name in this node's log
@@ -24,13 +25,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use wire::keys::{Scopes, TokenHash};
 
-/// The length of a token. Even the shortest cannot be guessed.
+/// The allowed token lengths. The minimum is long enough to resist guessing.
 const TOKENS: std::ops::RangeInclusive<usize> = 32..=256;
 
 /// An API key.
 #[derive(Clone, Debug)]
 pub(crate) struct ApiKey {
-    /// Its name.
+    /// The name of the key's table in the key file.
     pub(crate) name: String,
     /// The FIX session that it belongs to.
     pub(crate) session: SessionEntry,
@@ -42,9 +43,9 @@ pub(crate) struct ApiKey {
 /// All API keys.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ApiKeys {
-    /// By the hash of the token, so that the time of a lookup reveals nothing about tokens.
+    /// Clients' keys, indexed by token hash so that lookup timing reveals nothing about the tokens.
     keys: BTreeMap<TokenHash, ApiKey>,
-    /// The node's own session.
+    /// The node's own session, which acts on behalf of the API keys stored in the log.
     pub(crate) trusted: Option<ApiKey>,
 }
 
@@ -75,7 +76,7 @@ impl ApiKeys {
     /// # Errors
     /// The text is not valid.
     pub(crate) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result<Self> {
-        // The parser's own message would show the text.
+        // Replace the TOML parser's error message, which quotes the input and could leak a secret.
         let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
             let line = text[..error.span().map_or(0, |span| span.start).min(text.len())].matches('\n').count() + 1;
             anyhow::anyhow!("line {line}: a key is a table [NAME] with comp_id, token and, if required, password, all of them strings, and optionally manage_accounts or trusted, true or false")

@@ -1,5 +1,5 @@
-//! The money and positions of every account, according to the events. The arithmetic follows the rulebook
-//! (docs/internals/matching.md, section 7).
+//! Account balances and positions, derived from the events. The arithmetic must match the engine's, and
+//! follows the rulebook (docs/internals/matching.md, section 7).
 
 use crate::history::{AccountMovement, MovementKind};
 use crate::markets::Markets;
@@ -20,33 +20,34 @@ pub(crate) struct Currency {
     pub(crate) decimals: u8,
 }
 
-/// The totals of each account by currency or instrument, including what is withheld for open orders.
+/// Each account's total by currency or instrument, including what is reserved for open orders.
 type Holdings<K> = BTreeMap<(AccountId, K), i128>;
 
-/// All accounts of the configuration. Nothing is checked here: the engine has checked it. Those that clients open are in
-/// [`crate::wallet`].
+/// The balances of the configured accounts. Accounts that clients open are in the `wallet` module. Nothing is
+/// validated here, because the engine has already done so.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     pub(crate) currencies: BTreeMap<CurrencyId, Currency>,
     pub(crate) owners: BTreeMap<SessionId, ParticipantId>,
     pub(crate) accounts: BTreeMap<AccountId, ParticipantId>,
     pub(crate) money: Holdings<CurrencyId>,
-    /// What transfers have withheld, where that is not 0.
+    /// The amounts on hold for transfers. Zero entries are removed.
     pub(crate) held: Holdings<CurrencyId>,
     pub(crate) shares: Holdings<InstrumentId>,
-    /// The last trade whose buying side was corrected, with its earlier terms. The event of the selling side
-    /// belongs to the same correction.
+    /// The last trade whose buy side was corrected, with its previous price and quantity. They are kept for
+    /// the sell side's event of the same correction.
     pub(crate) corrected: Option<(TradeId, Price, Qty)>,
-    /// What the last event changed.
+    /// The balance changes caused by the last event.
     pub(crate) movements: Vec<AccountMovement>,
-    /// What its trade has changed of an opened account's money, without the balances.
+    /// The money that the last event's trade moved in client-opened accounts. Their balances are in the
+    /// wallet, so `balance` is 0 here.
     pub(crate) settlements: Vec<AccountMovement>,
     pub(crate) markets: Markets,
-    /// The accounts of the configuration, and the opened ones that have had an order.
+    /// Accounts by owner: all configured accounts, and the client-opened ones that have had an order.
     pub(crate) by_owner: BTreeSet<(ParticipantId, AccountId)>,
-    /// `owners`, by participant.
+    /// The inverse of `owners`: each participant's sessions.
     pub(crate) sessions: BTreeSet<(ParticipantId, SessionId)>,
-    /// Deposits less withdrawals, and the balance of the house account `fees`.
+    /// Per currency: net deposits, and the balance of the house account `fees`.
     pub(crate) house: BTreeMap<CurrencyId, (i128, i128)>,
 }
 
@@ -59,7 +60,7 @@ struct Cause {
 }
 
 impl Cause {
-    /// `None` if nothing has changed.
+    /// Builds the record of a balance change, or `None` if `amount` is zero.
     fn movement(
         self,
         account: AccountId,
@@ -165,7 +166,7 @@ impl Ledger {
         }
     }
 
-    /// Changes the money of an account by a transfer, if it is one of the configuration.
+    /// Applies one side of a transfer to a configured account. Other accounts are ignored.
     fn receive(&mut self, at: Nanos, account: AccountId, currency: CurrencyId, amount: Money) {
         if self.accounts.contains_key(&account) {
             let cause = Cause { at, kind: MovementKind::Transfer, trade: TradeId(0) };
@@ -199,13 +200,13 @@ impl Ledger {
         }
     }
 
-    /// What transfers have withheld of an account of the configuration.
+    /// The amount that a configured account has on hold for transfers.
     #[must_use]
     pub fn held(&self, account: AccountId, currency: CurrencyId) -> Money {
         Money(self.held.get(&(account, currency)).copied().unwrap_or(0))
     }
 
-    /// What the last event changed in the accounts.
+    /// The balance changes caused by the last event.
     pub(crate) fn movements(&self) -> &[AccountMovement] {
         &self.movements
     }
@@ -259,8 +260,9 @@ impl Ledger {
         }
     }
 
-    /// Reverses the trade and books it again. There is an event for either side, and the order manager has
-    /// the new terms from the first one on.
+    /// Reverses one side of a trade and books it again with the corrected terms. Each side has its own event,
+    /// and the order manager overwrites the old terms on the first, so they are saved in `corrected` for the
+    /// second.
     fn correct(&mut self, at: Nanos, trade_side: &TradeSide, orders: &OrderManager) {
         let known = orders.execution(trade_side.trade).map(|trade| (trade.trade, trade.price, trade.qty));
         let before = self
@@ -284,7 +286,7 @@ impl Ledger {
         }
     }
 
-    /// Books one side of a trade (1) or reverses it (-1).
+    /// Books one side of a trade if `sign` is 1, or reverses it if `sign` is -1.
     fn book(
         &mut self,
         cause: Cause,
@@ -311,20 +313,20 @@ impl Ledger {
         }
     }
 
-    /// The base asset of an instrument, if it has one, and a quantity in its unit.
+    /// An instrument's base asset, if it has one, and `qty` converted to that asset's minor units.
     pub(crate) fn base_amount(&self, terms: &InstrumentTerms, qty: Qty) -> Option<(CurrencyId, i128)> {
         let base = self.markets.base(terms.instrument)?;
         let finer = self.currency(base)?.decimals.saturating_sub(terms.quantity_decimals());
         Some((base, i128::from(qty.0) * 10_i128.pow(finer.into())))
     }
 
-    /// The currency in which an open order withholds; `None` for shares.
+    /// The currency that an open order reserves, or `None` if it reserves shares.
     #[must_use]
     pub fn withheld_currency(&self, terms: &InstrumentTerms, side: Side) -> Option<CurrencyId> {
         if side == Side::Buy { Some(terms.currency) } else { self.markets.base(terms.instrument) }
     }
 
-    /// The decimals of the money in which an instrument is paid.
+    /// The decimals of an instrument's quote currency.
     pub(crate) fn money_decimals(&self, terms: &InstrumentTerms) -> u8 {
         self.currency(terms.currency).map_or(terms.value_decimals(), |currency| currency.decimals)
     }
@@ -335,8 +337,8 @@ impl Ledger {
         i128::from(price.0) * i128::from(qty.0) * 10_i128.pow(finer)
     }
 
-    /// The money that an open buy order needs, or the shares or base asset that a sell order needs; 0 if nothing is
-    /// withheld.
+    /// The amount reserved for an open order: money including the fee for a buy, and shares or the base asset
+    /// for a sell. It is 0 if the instrument has no funds check.
     #[must_use]
     pub fn needs(&self, terms: &InstrumentTerms, order: &RestingOrder) -> i128 {
         let leaves = order.view.leaves;
@@ -350,12 +352,13 @@ impl Ledger {
         value + value * self.markets.reserved_rate(terms, order.view.order) / 1_000_000
     }
 
-    /// The accounts of the participant that owns a session: those of the configuration, then the opened ones that have had an order.
+    /// The accounts of the participant that owns a session: first the configured ones, then the client-opened
+    /// ones that have had an order.
     pub fn accounts_of(&self, session: SessionId) -> impl Iterator<Item = AccountId> {
         self.participant_of(session).into_iter().flat_map(|owner| self.trading_accounts(owner))
     }
 
-    /// The same for a participant.
+    /// A participant's configured accounts, then its client-opened accounts that have had an order.
     pub(crate) fn trading_accounts(&self, owner: ParticipantId) -> impl Iterator<Item = AccountId> {
         self.by_owner.range((owner, AccountId(0))..=(owner, AccountId(u32::MAX))).map(|(_, account)| *account)
     }

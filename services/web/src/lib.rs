@@ -1,7 +1,8 @@
-//! The exchange over HTTP and WebSocket, for clients that do not speak FIX, with a web page.
+//! The web node: the exchange's HTTP and WebSocket API and its web page, for clients that do not use FIX.
 //!
-//! The web node is a process of its own beside the gateways, so a flood of HTTP requests does not reach them.
-//! To the exchange it is a FIX client that trades, and a follower of the committed events.
+//! The web node is a separate process from the gateways, so a flood of HTTP requests does not reach them. It
+//! submits requests as a client of the gateways, and serves reads from a state that it builds from the
+//! committed events.
 //!
 //! ```text
 //!   traders ──▶ api ──▶ OrderRouter: the node's sessions ──▶ gateways ──▶ the exchange
@@ -10,42 +11,48 @@
 //!                      └─────────────▶ FeedConflator ─▶ channels ─▶ WebSockets
 //! ```
 //!
-//! - `node`: the threads, their shared state (`app`), and the handler of events
-//! - `state`, `ledger`, `markets`, `market_buys`, `wallet`, `history`: the state from which requests are answered, and its past
-//! - `corrections`: what busts and corrections change of that past
-//! - `commands`, `rebuild`: whole commands for readers, and the history that a node lacks
-//! - `router`: requests as FIX messages, and the recovery of a session after a gateway has died
-//! - `pending`, `answered`: requests that wait for their outcome, and answers that the state does not show yet
-//! - `idempotency`: requests that come again
+//! - `node`: the threads, their shared state (`app`), and the event handler
+//! - `state`, `ledger`, `markets`, `market_buys`, `wallet`, `history`: the state that serves reads, and its
+//!   history
+//! - `corrections`: the effect of trade busts and corrections on that history
+//! - `commands`: applies the events of each command atomically
+//! - `rebuild`: fetches history that is missing or damaged
+//! - `router`: sends requests to the gateways, and recovers a session after a gateway has died
+//! - `pending`, `answered`: requests in flight, and responses whose events have not reached the state yet
+//! - `idempotency`: recognises retried requests
 //! - `deadlines`: dead man's switches
 //! - `api`: routes, fields, responses, errors and the OpenAPI description
-//! - `admin`, `directory`: the operators' API and page, and what they show of participants and sessions
+//! - `admin`, `directory`: the operators' API and page, and their data on participants and sessions
 //! - `feed`: channels and WebSocket connections
-//! - `webhooks`: postings, sent to the URLs of participants
-//! - `serve`, `keys`: connection limits, rate limits and API keys
+//! - `webhooks`: delivers postings to participants' URLs
+//! - `rate_limit`, `keys`: rate limits and API keys
 //! - `json`, `intervals`, `ticker`, `auction`: the JSON representation of orders, trades, prices and auctions
 //!
 //! # Invariants
-//! - What is acknowledged here was committed: gateways report nothing else, and the log's events have the outcome
-//!   too.
-//! - Reads after an answer from the same node include its effect (read your writes).
-//! - Readers see all events of a command or none, and an answer that needs history which the node lacks is an error.
-//! - Writing to a channel never waits for its subscribers.
-//! - Everything that is kept in memory for a client is bounded: the requests of a day by the engine's limits.
+//! - Everything that this node acknowledges is committed. Gateways report only committed results, and the
+//!   log's events contain the same outcome.
+//! - Reads after a response from the same node include its effect (read your writes).
+//! - Readers see all events of a command or none. A read that needs history which the node lacks returns an
+//!   error.
+//! - Publishing to a channel never waits for its subscribers.
+//! - Memory per client is bounded. The record of a day's requests is bounded by the engine's limits.
 //!
 //! # Decisions
 //!
-//! - The requests of a batch go to the key's session in one piece. So a dying gateway loses only the last ones, and sending these again
-//!   keeps the order.
-//! - The administration API sends the same instructions as the console, signed with the operator's key. So a web node has no rights of
-//!   its own to change the exchange. Each takes a round of Raft, and stays in the control log.
-//! - HTTP has a process of its own, so a flood of it never reaches FIX. A key stands for a session that the web node logs on, in the
-//!   binary protocol or before rules 6 in FIX, so its orders have the same admission and limits. Its answers are the reports of the
-//!   gateway, marked where a request's last one is; the log's events have the same outcome a few milliseconds later, and survive the
-//!   gateway. An idempotency key is a ClOrdID, so the log remembers it.
-//! - A web node computes the past of its keys' owners from the events, into files that only it reads. So it needs no database, and any
-//!   node gives the same answer.
-//! - The page has no framework and is built by hand into `services/web/assets`: building the exchange needs no Node.js.
+//! - A batch is handed to the key's session as a unit. A failing gateway can therefore lose only a suffix of
+//!   the batch, and resending that suffix preserves the order.
+//! - The admin API sends the same instructions as the console, signed with the operator's key, so a web node
+//!   has no authority of its own to change the exchange. Each instruction takes a Raft round and stays in the
+//!   control log.
+//! - An API key maps to a session that the web node logs on, using the binary protocol, or FIX before rules
+//!   version 6. HTTP orders therefore pass the same admission control and limits as any others.
+//! - Responses are built from the gateway's reports, which flag the last report of each request. The log's
+//!   events deliver the same outcome a few milliseconds later, even if the gateway dies.
+//! - An idempotency key becomes the ClOrdID, so it is stored in the log.
+//! - A web node derives the history of its keys' owners from the events and writes it to private files. It
+//!   therefore needs no database, and every node gives the same response.
+//! - The page uses no framework and is prebuilt manually into `services/web/assets`, so building the exchange
+//!   does not need Node.js.
 
 #![forbid(unsafe_code)]
 

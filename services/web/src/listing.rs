@@ -1,4 +1,4 @@
-//! An instrument in responses.
+//! The JSON representation of an instrument.
 
 use crate::json::{Decimals, Phase, amount, price_limits};
 use crate::state::ExchangeState;
@@ -23,7 +23,8 @@ pub(crate) struct TickBand {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct FeeTier {
-    /// Of an order that rested; below zero for a rebate, which is never more than the taker's fee in the same trade.
+    /// Of an order that rested; below zero for a rebate, which is never more than the taker's fee in the same
+    /// trade.
     pub(crate) maker_fee: String,
     /// Of an order that was filled on entry or in an auction.
     pub(crate) taker_fee: String,
@@ -111,5 +112,5 @@ impl Listing {
     }
 }
 
-/// Fees are millionths of a value.
+/// Fee rates are in millionths of a trade's value.
 pub(crate) const FEE_DECIMALS: u8 = 6;

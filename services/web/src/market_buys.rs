@@ -1,5 +1,8 @@
-//! The price at which money is reserved for each open buy without a limit, from rules 6 on. No event carries it, so it is derived by the
-//! engine's rule (docs/internals/matching.md): the stop price or the reference price while the order waits, and nothing once it trades.
+//! Tracks the price at which funds are reserved for each open market or stop buy, since rules version 6.
+//!
+//! No event carries this price, so this module repeats the engine's rule (docs/internals/matching.md): a
+//! waiting order reserves at its stop price or the reference price, and an order that is matching reserves
+//! nothing.
 
 use orders::{Books, OrderManager, OrderQueue, Outcome, keeps_priority};
 use std::collections::BTreeMap;
@@ -7,7 +10,7 @@ use wire::event::EventData;
 use wire::terms::{OrderType, Phase, Side, Terms, TimeInForce};
 use wire::{OrderId, Price};
 
-/// The prices by order.
+/// The reservation price of each open market or stop buy.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MarketBuys(pub(crate) BTreeMap<OrderId, Price>);
 
@@ -16,7 +19,7 @@ fn is_market_buy(terms: &Terms) -> bool {
 }
 
 impl MarketBuys {
-    /// Applies an event that `orders` has applied, and `books` has not.
+    /// Applies an event. Call this after `orders` has applied it and before `books` does.
     pub(crate) fn apply(
         &mut self,
         data: &EventData<'_>,
@@ -27,7 +30,8 @@ impl MarketBuys {
         if !books.market_orders_name_no_price() {
             if matches!(data, EventData::RulesActivated(body) if { body.rules }.market_buys_pay_their_cost())
             {
-                // Earlier orders keep their protection price, which the books are about to hide.
+                // Orders entered under the old rules stay reserved at their protection price. Save it now,
+                // because the books hide it once they apply this event.
                 let open = orders.open().filter(|order| is_market_buy(&{ order.view.terms }));
                 let priced = |id| Some((id, books.order(id)?.1.price));
                 self.0.extend(open.filter_map(|order| priced(order.view.order)));
@@ -47,7 +51,8 @@ impl MarketBuys {
                 let waits = is_stop || terms.time_in_force == TimeInForce::AtTheClose;
                 if waits || instrument.phase() != Phase::Continuous { estimate } else { Price(0) }
             }
-            // A stop that is triggered into an interruption still waits.
+            // Release the reservation only in continuous trading. A stop triggered during a volatility
+            // interruption keeps waiting.
             (EventData::Triggered(_), _) if instrument.phase() == Phase::Continuous => Price(0),
             (EventData::Replaced(_), Outcome::Changed { before, .. }) => {
                 let is_waiting_stop = is_stop && orders.order(id).is_some_and(|order| !order.triggered);

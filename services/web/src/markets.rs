@@ -1,5 +1,6 @@
-//! Base assets, tick tables and fees, and the fee that each open buy has reserved. No event carries that, so it is derived by the engine's
-//! rule: an order keeps the fees that its participant had when it was accepted.
+//! Base assets, tick tables, fee tiers, and the fee reserved for each open buy. No event carries the reserved
+//! fee, so this module repeats the engine's rule: an order keeps the rates that its participant had when the
+//! order was accepted.
 
 use orders::OrderManager;
 use persist::{Bytes, Malformed, Persist, Reader};
@@ -14,10 +15,11 @@ use wire::{
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Markets {
-    /// Of the instruments whose events have had such terms.
+    /// The market terms of each instrument for which an event has carried them.
     terms: BTreeMap<InstrumentId, MarketTerms>,
     tiers: BTreeMap<ParticipantId, u8>,
-    /// Open buys that have reserved another rate than the highest one of their instrument's [`InstrumentTerms`].
+    /// The reserved fee rates of open buys. A rate is stored only if it differs from the highest one in the
+    /// instrument's [`InstrumentTerms`].
     reserved_rates: BTreeMap<OrderId, i32>,
 }
 
@@ -68,7 +70,7 @@ impl Markets {
         }
     }
 
-    /// All terms of an instrument.
+    /// An instrument's market terms, derived from `terms` if no event has set them.
     pub(crate) fn of(&self, terms: &InstrumentTerms) -> MarketTerms {
         self.terms.get(&{ terms.instrument }).copied().unwrap_or_else(|| MarketTerms::of(terms))
     }
@@ -87,7 +89,7 @@ impl Markets {
         self.of(terms).fees(self.tier(participant))
     }
 
-    /// The fee that an open buy has reserved, in millionths.
+    /// The fee rate reserved for an open buy, in millionths.
     pub(crate) fn reserved_rate(&self, terms: &InstrumentTerms, order: OrderId) -> i128 {
         let own = self.reserved_rates.get(&order).map(|rate| i128::from(*rate));
         own.unwrap_or_else(|| { terms.maker_fee }.max(terms.taker_fee).into())

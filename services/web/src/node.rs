@@ -1,5 +1,8 @@
-//! The node. One thread follows the exchange, one the status of the cluster, one answers public requests, and one the reads of
-//! traders. Their changes have one or more threads, so that nothing else delays an order. Operators have two threads of their own.
+//! Starts the web node's threads, and applies the committed events to its state.
+//!
+//! One thread applies events, one tracks the cluster's status, one serves public requests, and one serves
+//! authenticated reads. Writes have one or more dedicated threads, so that no other work delays an order. The
+//! admin API has two more.
 
 use crate::admin::{self, Control, Results};
 use crate::answered::AnsweredOrders;
@@ -38,13 +41,15 @@ use tokio::runtime::{Builder, Runtime};
 use tokio_rustls::rustls::pki_types::ServerName;
 use wire::{Event, EventData, Nanos, ParticipantId};
 
-/// The interval at which answering threads check whether to stop.
+/// How often the server threads check for shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Bytes of events that are applied under one lock, in about 100 µs. A lock for each command would put the serving threads to sleep as often.
+/// The bytes of events applied per acquisition of the write lock, about 100 µs of work. Without batching, the
+/// server threads would block once per command.
 const BYTES_PER_LOCK: usize = 8 << 10;
-/// More would wait for the one thread that applies the events.
+/// Caps the default number of threads for writes. More would only wait for the single thread that applies
+/// events.
 const MAX_DEFAULT_THREADS: usize = 4;
-/// Files and connections of a web node besides those of its clients.
+/// The file descriptors that a web node needs in addition to client connections.
 const OTHER_DESCRIPTORS: u64 = 1_000;
 
 /// Serves requests until the process is told to stop.
@@ -82,7 +87,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let public = runtime()?;
     let private =
         (0..threads_for_changes(configuration)).map(|_| runtime()).collect::<Result<Vec<_>, _>>()?;
-    // With more threads for files, the reads of one customer could take every core.
+    // Allow only one blocking thread for file I/O, so that one customer's reads cannot occupy every core.
     let reads = Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
     let reads = reads.context("cannot create the runtime for reads")?;
     let protocol = tokio::sync::watch::Sender::new(None);
@@ -100,7 +105,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     let nodes = Arc::<Nodes>::default();
     let payments = configuration.extensions.payments.as_ref().filter(|_| keys.trusted.is_some());
     let payments = payments.map(api::funding::Payments::open).transpose()?;
-    // The public server knows no keys.
+    // Each server gets its own `App`, so that the public one has no access to the API keys.
     let app = |keys: ApiKeys, router: Option<OrderRouter>| {
         Arc::new(App {
             configuration: configuration.clone(),
@@ -133,7 +138,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     );
     let listen = |runtimes: &[Runtime], address: SocketAddr, router: Router, what: &str| {
         let _inside = runtimes[0].enter();
-        // Without operators' keys only the address protects the administration.
+        // Without operator keys, the bind address is the admin API's only protection, so bind exactly the
+        // configured address.
         let is_unprotected = what == "admin" && configuration.operators.entries.is_empty();
         let listener =
             node::listen(if is_unprotected { address } else { configuration.listen_address(node, address) })
@@ -213,7 +219,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     followed.and(watched)
 }
 
-/// The state before the first event. The past is kept in the node's data directory if that can be written.
+/// Creates the empty state. History is stored in the node's data directory if that is writable.
 fn initial_state(started: &Started, keys: &ApiKeys, hashed_keys: Arc<HashedKeys>) -> ExchangeState {
     let traders = keys.all().map(|key| {
         let participant = key.session.participant;
@@ -254,13 +260,14 @@ fn server_limits(configuration: &Configuration) -> ServerLimits {
     }
 }
 
-/// At least one. By default half of the cores are left to the other threads, and to nodes on the same host.
+/// The number of threads that serve writes, at least one. The default leaves half of the cores to the other
+/// threads and to other nodes on the same host.
 fn threads_for_changes(configuration: &Configuration) -> usize {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     configuration.extensions.web_threads.unwrap_or((cores / 2).min(MAX_DEFAULT_THREADS)).max(1)
 }
 
-/// One thread. A runtime that moves tasks between threads would reorder the requests of a WebSocket.
+/// Creates a single-threaded runtime. A work-stealing runtime would reorder a WebSocket's requests.
 fn runtime() -> anyhow::Result<Runtime> {
     Builder::new_current_thread().enable_all().build().context("cannot create the runtime of a server")
 }
@@ -276,7 +283,8 @@ fn start_server(runtime: Runtime, name: &str, shutdown: &Shutdown) -> anyhow::Re
     })
 }
 
-/// The sessions of the keys, distributed over the gateways.
+/// Builds a session configuration for each API key, rotating the gateway list to spread the sessions over the
+/// gateways.
 fn session_configs(configuration: &Configuration, keys: &ApiKeys) -> anyhow::Result<Vec<SessionConfig>> {
     let trust = configuration.web.gateways.as_ref().map(trust).transpose()?;
     let listens = |node: &NodeEntry| {
@@ -308,8 +316,8 @@ fn trust(GatewayTls { authority, name }: &GatewayTls) -> anyhow::Result<TlsTrust
     Ok(TlsTrust { connector: secrets::client_config(authority, None)?.into(), name })
 }
 
-/// The engine's limits. Trades are kept as long as they can be corrected, since corrections change the
-/// accounts.
+/// Sizes the state from the engine's limits. Trades must be kept for as long as the engine can correct them,
+/// because a correction changes balances.
 fn limits(configuration: &Configuration) -> market::Limits {
     let engine = &configuration.engine;
     let books = orders::Limits {
@@ -323,12 +331,12 @@ fn limits(configuration: &Configuration) -> market::Limits {
     market::Limits { books, ..market::Limits::default() }
 }
 
-/// Everything that the events update.
+/// Applies committed events to the state, the pending requests and the feed.
 pub(crate) struct EventHandler {
     pub(crate) state: Arc<RwLock<ExchangeState>>,
     pub(crate) pending: Arc<PendingRequests>,
     results: Arc<Results>,
-    /// Tells the router what the rules allow.
+    /// Tells the router which protocol the active rules version allows.
     protocol: tokio::sync::watch::Sender<Option<Protocol>>,
     pub(crate) channels: Arc<Channels>,
     pub(crate) latency: Arc<LatencySamples>,
@@ -346,7 +354,8 @@ pub(crate) struct EventHandler {
 }
 
 impl EventHandler {
-    /// Begins with a checkpoint, if there is one, and returns the last event that it includes.
+    /// Restores a checkpoint, if there is one, and starts the scrubber. Returns the position of the last
+    /// event that the state includes.
     fn begin(&mut self, started: &Started, limits: &market::Limits) -> EventPosition {
         let state = &self.state;
         let position = self.checkpoints.restore(&mut |from| {
@@ -371,13 +380,14 @@ impl EventHandler {
         (state.place, to)
     }
 
-    /// Writes the last checkpoint.
+    /// Writes a final checkpoint at shutdown.
     fn close(self) {
         let (position, state) = self.save();
         self.checkpoints.write_last(position, || (state, vec![self.files]));
     }
 
-    /// Earlier rules count only once the state is current: the events may be those of the past.
+    /// Selects the binary protocol as soon as rules version 6 is active. FIX is selected only once the node
+    /// has caught up, because until then the activation may still lie ahead in the log.
     fn choose_protocol(&self, is_current: bool) {
         if *self.protocol.borrow() == Some(Protocol::Binary) {
             return;
@@ -390,7 +400,7 @@ impl EventHandler {
     }
 
     fn apply_command(&mut self, state: &mut ExchangeState, events: &[Event<'_>]) -> Result<(), Inconsistent> {
-        // Until then there is nothing to publish: the channels begin with a snapshot.
+        // Nothing is published until the node has caught up. The channels then start with a snapshot.
         let is_current = self.channels.is_current();
         for event in events {
             let (change, outcome) = state.apply(event)?;
@@ -401,14 +411,15 @@ impl EventHandler {
             if let Some(instrument) = state.call_changed_by(&outcome) {
                 self.conflator.record_book(instrument);
             } else if let Outcome::TradeChanged(trade) = outcome {
-                // The ticker is published with the book.
+                // A bust or correction changes the ticker, which is published with the book.
                 state
                     .orders
                     .execution(trade)
                     .into_iter()
                     .for_each(|trade| self.conflator.record_book(trade.instrument));
             } else if let Ok(EventData::RulesActivated(_)) = event.data() {
-                // Rules 6 take market orders off their levels.
+                // Republish every book, because rules version 6 removes market orders from their price
+                // levels.
                 state
                     .orders
                     .instruments()
@@ -437,7 +448,8 @@ impl EventHandler {
     }
 }
 
-/// Writes what is due of the history. The state is not locked meanwhile.
+/// Flushes the history records and index runs that are due, without holding the state lock during the writes.
+/// Also recomputes stale candles.
 pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
     let pending = state.read().unwrap_or_else(PoisonError::into_inner).history.pending_writes();
     for mut write in pending {
@@ -501,7 +513,8 @@ impl FollowerNode for EventHandler {
 
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
         if self.rebuilder.poll(now, &self.state) {
-            // The last checkpoint describes the former files, so another one is written even if no event follows.
+            // The last checkpoint describes files that the rebuild has replaced. Reset the schedule, so that
+            // a new one is written even if no event follows.
             self.checkpoints = Checkpoints::of(&self.rebuilder.started, VERSION);
             // Subscribers may be waiting for postings that the node lacked.
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);

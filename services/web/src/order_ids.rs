@@ -1,4 +1,5 @@
-//! The client order ids that 20 bytes cannot hold. Orders keep only their keys, so the strings have a log of their own.
+//! Client order ids that do not fit in a 20-byte ClOrdID. An order stores only the hash of such an id, so the
+//! full strings are kept in a separate history log.
 
 use crate::history::{LogKey, Record};
 use crate::idempotency::text_of;
@@ -23,7 +24,7 @@ impl LongId {
     }
 }
 
-/// The id with which an order was entered. The log has them in the order of the orders' numbers.
+/// The long client order id with which an order was entered. These records are sorted by order id.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct EnteredId {
@@ -43,7 +44,7 @@ impl Record for EnteredId {
 }
 
 impl ExchangeState {
-    /// Takes the event that has accepted an order.
+    /// Stores the long client order id attached to an order's acceptance event, if there is one.
     pub(crate) fn record_client_order_id(&mut self, event: &Event<'_>, order: &OrderView) {
         let string = event.attachments().attached_string(order.cl_ord_id);
         let Some(string) = string.filter(|_| !self.traders.is_empty()) else { return };
@@ -53,7 +54,8 @@ impl ExchangeState {
         self.history.push(LogKey::OrderIds, &record);
     }
 
-    /// The id with which an order was entered. If its string is lacking, it is the key, which names the order too.
+    /// The client order id with which an order was entered. If the full string is unavailable, returns the
+    /// ClOrdID `key`, which also identifies the order.
     pub(crate) fn client_order_id(&self, order: OrderId, key: ClOrdId) -> String {
         let stored = || {
             let log = key.is_hashed().then(|| self.history.log::<EnteredId>(LogKey::OrderIds))?;

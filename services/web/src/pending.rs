@@ -1,6 +1,9 @@
-//! Requests that wait for their outcome. It comes with the reports of the gateway, which has them once the request
-//! is committed. The loggers' journals have the same events up to `timing.lead` later, and any logger has them, so
-//! they show the outcome if the gateway is gone, or if its reports do not say which one is the last.
+//! Matches in-flight requests with their outcomes.
+//!
+//! An outcome has two sources, both committed. The faster one is the gateway's reports. The same events
+//! arrive from the loggers up to `timing.lead` later. Any logger can supply them, so they resolve the request
+//! if the gateway has died, or if it does not flag a request's last report. Whichever source comes first
+//! resolves the request, and the other is ignored.
 
 use crate::state::ExchangeState;
 use std::collections::BTreeMap;
@@ -10,7 +13,7 @@ use tokio::sync::oneshot;
 use wire::event::{Event, EventData, OrderStatus, RejectReason};
 use wire::{ClOrdId, EventExtension, Nanos, Notional, OrderId, Outbound, Qty, Seq, SessionId};
 
-/// An order behind a request, as its reports show it.
+/// The state of an order after a request, according to the gateway's reports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OrderReport {
     pub(crate) order: OrderId,
@@ -26,24 +29,25 @@ pub(crate) struct OrderReport {
     pub(crate) average: AveragePrice,
 }
 
-/// An average price, as the protocol has it.
+/// An average price, in the form that the gateway protocol reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum AveragePrice {
     Text(String),
-    /// It follows from price times quantity, summed over the fills.
+    /// The total notional of the fills, from which the average is computed.
     Of(Notional),
 }
 
 /// The outcome of a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RequestOutcome {
-    /// The request was executed, and its events were applied here. This order was entered or changed by it.
+    /// The request was executed, and this node has applied its events. Holds the order that it entered or
+    /// changed.
     Done(OrderId),
-    /// The request was executed. Its events may not have arrived here yet.
+    /// The gateway reported that the request was executed. Its events may not have reached this node yet.
     Reported(OrderReport),
     /// All selected orders were cancelled.
     CancelledAll {
-        /// Their number.
+        /// The number of cancelled orders.
         orders: u32,
         /// The last event that the request has caused.
         event: Outbound,
@@ -62,7 +66,7 @@ pub(crate) enum RequestOutcome {
         /// Whether a retry may succeed soon.
         retryable: bool,
     },
-    /// The exchange does not have the request and will not receive it: it was lost on its way.
+    /// The request was lost in flight. The exchange has not executed it and never will.
     Lost,
 }
 
@@ -72,7 +76,7 @@ type RequestKey = (SessionId, ClOrdId);
 #[derive(Debug)]
 pub(crate) struct PendingRequests<T = RequestOutcome> {
     requests: Mutex<Requests<T>>,
-    /// Their number, so that events cost nothing while there are none.
+    /// The number of entries in `requests`. It lets the event thread skip the lock while there are none.
     count: AtomicUsize,
     next_id: AtomicU64,
 }
@@ -87,15 +91,15 @@ impl<T> Default for PendingRequests<T> {
 #[derive(Debug)]
 struct Requests<T> {
     waiting: BTreeMap<RequestKey, Waiter<T>>,
-    /// Requests that a report has answered and whose event has not arrived, by their number. The event must not
-    /// answer a later request with the same ClOrdID.
+    /// Counts the requests that a gateway report has resolved, but whose event has not arrived yet. That
+    /// event must not resolve a later request with the same ClOrdID.
     reported: BTreeMap<RequestKey, u32>,
 }
 
 #[derive(Debug)]
 struct Waiter<T> {
     request_id: u64,
-    /// The event of the request has arrived, and others may follow.
+    /// The request's first event has arrived, but more, such as fills, may follow.
     is_incomplete: bool,
     resolve: oneshot::Sender<T>,
 }
@@ -126,7 +130,8 @@ impl PendingRequest<'_> {
 
 impl<T> Drop for PendingRequest<'_, T> {
     fn drop(&mut self) {
-        // After the outcome has arrived, another request may use this ClOrdID.
+        // Remove only this request's own entry. Once it is resolved, another request may have registered the
+        // same ClOrdID.
         self.pending.take(&self.key, |waiting| waiting.request_id == self.number);
     }
 }
@@ -160,7 +165,8 @@ impl<T> PendingRequests<T> {
         }
     }
 
-    /// The same for an outcome that the gateway has reported, and that an event will show too.
+    /// Resolves a request from a gateway report, and arranges for its event to be ignored when that arrives
+    /// from the loggers.
     pub(crate) fn resolve_reported(&self, session: SessionId, name: ClOrdId, outcome: T) {
         let key = (session, name);
         let mut requests = self.lock();
@@ -172,7 +178,8 @@ impl<T> PendingRequests<T> {
         let _ = waiting.resolve.send(outcome);
     }
 
-    /// An event shows the outcome of a request. Returns the request's number if it still waits for that.
+    /// Notes that a request's event has arrived. Returns the request id if the request is still waiting for
+    /// its outcome.
     fn handle_event(&self, key: &RequestKey) -> Option<u64> {
         let mut requests = self.lock();
         if let Some(reported) = requests.reported.get_mut(key) {
@@ -188,7 +195,7 @@ impl<T> PendingRequests<T> {
         Some(waiting.request_id)
     }
 
-    /// Passes an outcome to this request if it still waits.
+    /// Resolves the request with the id `number`, if it is still waiting.
     fn resolve_request(&self, key: &RequestKey, number: u64, outcome: T) {
         if let Some(waiting) = self.take(key, |waiting| waiting.request_id == number) {
             let _ = waiting.resolve.send(outcome);
@@ -212,10 +219,10 @@ impl<T> PendingRequests<T> {
     }
 }
 
-/// Finds the outcomes in the events.
+/// Resolves pending requests from the committed events.
 #[derive(Debug, Default)]
 pub(crate) struct OutcomeTracker {
-    /// Requests whose command may have further events, with their numbers, the order and the command.
+    /// Requests whose command may produce more events, as (key, request id, order, command).
     incomplete: Vec<(RequestKey, u64, OrderId, Seq)>,
     /// The command that caused the last event.
     command: Seq,
@@ -232,7 +239,7 @@ impl OutcomeTracker {
         let session = header.session;
         let Ok(data) = event.data() else { return };
         let (name, outcome) = match data {
-            // The fills of an incoming order follow.
+            // Do not resolve the request yet: the order's immediate fills may follow.
             EventData::Accepted(body) => {
                 return self.wait_for_completion(session, body.order.cl_ord_id, body.order.order, pending);
             }
@@ -280,8 +287,9 @@ impl OutcomeTracker {
         }
     }
 
-    /// Completes requests whose commands have no further events. `all`: no events are left. Under steady load
-    /// there are always more, so an event of a later command shows that a command is complete.
+    /// Resolves the requests whose commands have no more events. `all` means that the event stream is idle,
+    /// so every command is complete. Under steady load it never is idle, so an event of a later command also
+    /// proves completion.
     pub(crate) fn complete_requests(&mut self, state: &ExchangeState, all: bool, pending: &PendingRequests) {
         let last = self.command;
         self.incomplete.retain(|(key, number, order, command)| {
@@ -337,7 +345,7 @@ mod tests {
         let mut second = register();
         assert_eq!(pending.handle_event(&key), None, "it belongs to the first one");
         let number = pending.handle_event(&key).expect("this one is its own");
-        // The event has arrived, and the report comes before the others.
+        // The request's first event has arrived, and the gateway's report overtakes the remaining ones.
         pending.resolve_reported(SESSION, name("a"), RequestOutcome::Lost);
         assert_eq!(second.try_outcome(), Some(RequestOutcome::Lost));
         let mut third = register();

@@ -1,4 +1,4 @@
-//! Limits what each address, each key and each customer may ask in a second.
+//! Request rate limits per IP address, API key and customer.
 
 use node::Configuration;
 use std::collections::BTreeMap;
@@ -7,21 +7,24 @@ use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use wire::{Nanos, ParticipantId, SessionId};
 
-/// The number of clients that are remembered. Beyond it idle ones are dropped first, then all addresses.
+/// The most clients that are tracked. At this limit, idle clients are evicted first, then all IP addresses if
+/// that is not enough.
 const MAX_CLIENTS: usize = 1 << 16;
 
-/// Whose rate a request counts against. A key has its own, since it may share an address with anyone.
+/// The party that a request is charged to. An API key has its own limit, since it may share an IP address
+/// with unrelated clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Client {
     Address(IpAddr),
-    /// With the customer that owns it, if it is a customer's.
+    /// An API key, and its owner if that is a customer.
     Key(SessionId, Option<ParticipantId>),
     /// All keys of a customer, which could otherwise multiply its rate by creating keys.
     Customer(ParticipantId),
 }
 
 impl Client {
-    /// All whose rates a request of this client counts against.
+    /// The parties charged for this client's requests: the client itself and, for a customer's key, the
+    /// customer.
     fn payers(self) -> impl Iterator<Item = Self> {
         let owner = if let Self::Key(_, owner) = self { owner } else { None };
         std::iter::once(self).chain(owner.map(Self::Customer))
@@ -38,24 +41,24 @@ impl fmt::Display for Client {
     }
 }
 
-/// Each client may use what it gets in a second at once.
+/// A leaky-bucket rate limiter that allows a burst of one second's worth of requests.
 #[derive(Debug)]
 pub(crate) struct RateLimiter {
     address_rate: u32,
     key_rate: u32,
     customer_rate: u32,
-    /// When each client will have paid for what it has used.
+    /// The time at which each client's bucket will have drained.
     paid_at: Mutex<BTreeMap<Client, Nanos>>,
 }
 
-/// Whose rate is used up, and the time until it allows the requests.
+/// Which limit was exceeded, and how long to wait before the requests would be allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Exceeded {
     pub(crate) client: Client,
     pub(crate) wait: Nanos,
 }
 
-/// The requests of a client.
+/// A client's rate limit and remaining allowance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Quota {
     /// Requests a second.
@@ -71,7 +74,7 @@ fn debt(clients: &BTreeMap<Client, Nanos>, now: Nanos, client: Client) -> Nanos 
 }
 
 impl RateLimiter {
-    /// With a multiple of the configured rates.
+    /// Creates a limiter with the configured rates multiplied by `times`.
     pub(crate) fn of(Configuration { web, extensions, .. }: &Configuration, times: u32) -> Self {
         Self::new(
             [web.max_rate, web.max_key_rate, extensions.max_customer_rate]
@@ -79,7 +82,7 @@ impl RateLimiter {
         )
     }
 
-    /// All rates are at least 1.
+    /// Every rate must be at least 1.
     fn new([address_rate, key_rate, customer_rate]: [u32; 3]) -> Self {
         Self { address_rate, key_rate, customer_rate, paid_at: Mutex::default() }
     }
@@ -100,7 +103,7 @@ impl RateLimiter {
         self.paid_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Counts requests if they are allowed. More than those of one second never are.
+    /// Charges for `requests` if they fit within the limits. More than one second's allowance never fits.
     ///
     /// # Errors
     /// A limit is exceeded.
@@ -119,7 +122,7 @@ impl RateLimiter {
         }
     }
 
-    /// Counts work that is done, even beyond the limit.
+    /// Charges for work that is already done, even if that exceeds the limit.
     pub(crate) fn charge(&self, now: Nanos, client: Client, requests: u32) {
         self.add_debt(&mut self.lock(), now, client, requests);
     }
@@ -137,7 +140,7 @@ impl RateLimiter {
         }
     }
 
-    /// How many requests a client may send at once, and when that is the whole limit again.
+    /// How many requests a client may send now, and when its allowance will be full again.
     pub(crate) fn quota(&self, now: Nanos, client: Client) -> Quota {
         let clients = self.lock();
         let left = |payer| {

@@ -1,9 +1,10 @@
-//! Fetches the history that a node lacks, for example after it has begun with the loggers' checkpoint. Files that are damaged, or
-//! that an earlier release has written without checksums, are replaced in the same way.
+//! Rebuilds history that a node lacks, for example because it started from the loggers' checkpoint. Files
+//! that are damaged, or that an earlier release wrote without checksums, are replaced in the same way.
 //!
-//! A thread builds a second state from the first event on, with its files in a directory of their own. It never passes the node's state.
-//! When both have applied the same events, the node takes over the ledger and the lacking logs. Meanwhile the node answers as usual, and
-//! with 503 for what it lacks.
+//! A background thread replays all events into a second state, whose files are in a separate directory. The
+//! replay never overtakes the live state. When both have applied the same events, the live state adopts the
+//! rebuilt wallet and the missing logs. Meanwhile the node serves requests as usual, and returns 503 for the
+//! history that it lacks.
 
 use crate::node::write_due;
 use crate::state::ExchangeState;
@@ -17,15 +18,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use std::time::Duration;
 use wire::{Event, Nanos};
 
-/// The directory of the second state, within that of the history.
+/// The subdirectory of the history directory that holds the files being rebuilt.
 const DIRECTORY: &str = "rebuilt";
-/// Once the second state lacks no more events than this, the node pauses for it.
+/// Once the rebuild is within this many events of the live state, the node pauses applying events to let it
+/// catch up.
 const NEAR_EVENTS: u64 = 10_000;
-/// The longest pause, and the time between two.
+/// The longest that the node pauses for the rebuild to catch up. Pauses are at least `PAUSE_INTERVAL` apart.
 const MAX_PAUSE: Nanos = Nanos(50 * Nanos::MILLI.0);
 const PAUSE_INTERVAL: Nanos = Nanos(500 * Nanos::MILLI.0);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
-/// After no logger had the early events they are requested again at this interval, since an archive may be brought back.
+/// The delay before retrying a failed rebuild. It is retried even if no logger has the early events, because
+/// an operator may restore an archive.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the node looks whether a reader has found damage.
 const CHECK_INTERVAL: Nanos = Nanos::SECOND;
@@ -35,9 +38,10 @@ pub(crate) struct Rebuilder {
     pub(crate) started: Started,
     limits: market::Limits,
     running: Option<Rebuild>,
-    /// When it may start the next one.
+    /// The earliest time at which the next rebuild may start.
     due: Nanos,
-    /// Gaps and files without checksums come only with a checkpoint, and take long to look for.
+    /// Whether to check for gaps and files without checksums. The check is slow and only loading a checkpoint
+    /// introduces them, so it is skipped once it has passed.
     may_be_incomplete: bool,
 }
 
@@ -46,7 +50,8 @@ impl Rebuilder {
         Self { started: started.clone(), limits, running: None, due: Nanos(0), may_be_incomplete: true }
     }
 
-    /// Called by the thread that applies the events to the node's state, between them. Returns whether a rebuild has just ended.
+    /// Starts or advances a rebuild, and returns whether one has just ended. The thread that applies events
+    /// to the live state must call this between events.
     pub(crate) fn poll(&mut self, now: Nanos, state: &RwLock<ExchangeState>) -> bool {
         let read = || state.read().unwrap_or_else(PoisonError::into_inner);
         let after_failure = now.saturating_add(Nanos(RETRY_INTERVAL.as_secs() * Nanos::SECOND.0));
@@ -69,12 +74,13 @@ impl Rebuilder {
     }
 }
 
-/// What the two threads share.
+/// State shared between the event thread and the rebuild thread.
 #[derive(Debug)]
 struct Shared {
-    /// `None` once the node has taken it, or the rebuild has failed.
+    /// The state being rebuilt. `None` once the node has adopted it, or the rebuild has failed.
     state: Mutex<Option<RwLock<ExchangeState>>>,
-    /// The last event of the second state, and that of the node's.
+    /// The last event that the rebuild has applied. It must not pass `limit`, the last event of the live
+    /// state.
     reached: AtomicU64,
     limit: AtomicU64,
     shutdown: Shutdown,
@@ -103,7 +109,8 @@ impl Rebuild {
     /// Starts a rebuild if the state needs one, and has a directory for it.
     fn start(started: &Started, state: &ExchangeState, limits: &market::Limits) -> Option<Self> {
         let directory = state.history.directory()?.join(DIRECTORY);
-        // An earlier process may have left it. If it cannot be removed, it cannot be created either, which is reported.
+        // Remove anything left by an earlier process. A failure here surfaces below, when the directory
+        // cannot be created.
         let _ = std::fs::remove_dir_all(&directory);
         if !state.needs_rebuild() {
             return None;
@@ -159,7 +166,7 @@ impl Rebuild {
     }
 }
 
-/// Applies the events to the second state.
+/// Replays the events into the state being rebuilt.
 struct Replay(Arc<Shared>);
 
 impl Replay {
@@ -224,21 +231,21 @@ impl ExchangeState {
             || self.wallet.transfers.has_unchecked_files()
     }
 
-    /// A state before the first event that keeps the past of the same owners in another directory.
+    /// Creates an empty state that records the history of the same owners, in `directory`.
     pub(crate) fn for_rebuild(&self, limits: &market::Limits, directory: PathBuf) -> Self {
         let (traders, participants) = (self.traders.clone(), self.participants.clone());
         let mut state =
             Self { traders, participants, serves_customers: self.serves_customers, ..Self::new(limits) }
                 .with_history(directory);
         state.own_tokens = self.own_tokens.clone();
-        // With the same seed the files of the index are the same, so earlier checkpoints stay valid.
+        // Reuse the seed, so that the rebuilt index files are identical and earlier checkpoints stay valid.
         state.wallet.set_seed(self.wallet.transfers.seed());
         state.wallet.set_cluster(self.wallet.sent.cluster());
         state
     }
 
-    /// Takes the ledger and the lacking logs of a state that has applied the same events from the first one on. Returns what is left of
-    /// that state, so that the caller frees it without a lock.
+    /// Adopts the wallet and the missing logs from `rebuilt`, which must have replayed all events up to the
+    /// same position. Returns the leftover state, so that the caller can drop it after releasing the lock.
     pub(crate) fn take_history(&mut self, mut rebuilt: Self) -> io::Result<Self> {
         if rebuilt.place != self.place {
             return Err(io::Error::other("the loggers have sent the events of another history"));
@@ -252,7 +259,7 @@ impl ExchangeState {
         if let Err(error) = moved
             .and_then(|()| self.history.fill_from(std::mem::take(&mut rebuilt.history), self.place.outbound))
         {
-            // Some files are replaced, and others are not.
+            // Only some of the files may have been replaced, so stop using all of them.
             self.forget_files();
             return Err(error);
         }
@@ -262,7 +269,7 @@ impl ExchangeState {
         Ok(rebuilt)
     }
 
-    /// Writes and reads no file any more.
+    /// Stops reading and writing the history and index files.
     pub(crate) fn forget_files(&mut self) {
         self.wallet.indexes_mut().into_iter().for_each(|index| index.forget_files());
         self.history.forget_files();

@@ -1,4 +1,4 @@
-//! The thread that removes the history that `[archive]` does not let this node keep.
+//! The thread that removes history older than the retention periods in `[archive]`.
 
 use crate::history::{self, LogKey, Retention};
 use crate::state::ExchangeState;
@@ -14,7 +14,7 @@ use wire::Nanos;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Starts the thread, if anything has a time limit.
+/// Starts the retention thread, if any retention period is configured.
 pub(crate) fn start(
     started: &Started,
     state: &Arc<RwLock<ExchangeState>>,
@@ -39,11 +39,13 @@ pub(crate) fn start(
             history::remove_before(&directory, Retention::History, now.since(kept))?;
         }
         let Some(before) = kept_postings.map(|kept| now.since(kept)) else { return Ok(()) };
-        // Postings that move to an archive stay readable, so none has to be singled out.
+        // Archived postings stay readable, so there is no need to set aside those that later queries depend
+        // on.
         if directory.join(archived::ARCHIVE).symlink_metadata().is_ok() {
             return history::remove_before(&directory, Retention::Postings, before);
         }
-        // Until the node has caught up, its files may be those of a history that a restore has replaced.
+        // Wait until the node has caught up. Before that, its files may belong to a history that a restore
+        // has replaced.
         while !progress.is_current(clock.now()) {
             if shutdown.requested() {
                 return Ok(());

@@ -1,4 +1,5 @@
-//! Reads the files of the history again and again, slowly, so that damage is found while the events to repair it still exist.
+//! Slowly and repeatedly verifies the history files, so that corruption is found while the events needed to
+//! repair it still exist.
 
 use crate::history::{CheckedFile, LogKey};
 use crate::state::ExchangeState;
@@ -7,17 +8,18 @@ use std::sync::{PoisonError, RwLock};
 
 /// Bytes that are read at once.
 const READ_LEN: u64 = 256 << 10;
-/// Logs that are looked at under one lock of the state.
+/// The number of logs listed per acquisition of the state lock.
 const LOGS_AT_ONCE: usize = 256;
 
-/// One pass. `pace` gets the length of each read, and ends the pass by returning false.
+/// Verifies every file once. `pace` is called with the length of each read, and can abort the pass by
+/// returning false.
 pub(crate) fn check_all(state: &RwLock<ExchangeState>, pace: &mut dyn FnMut(u64) -> bool) {
     let state = || state.read().unwrap_or_else(PoisonError::into_inner);
     let mut check = |file: CheckedFile| {
         let range = file.checked_range();
         range.clone().step_by(READ_LEN as usize).all(|begin| {
             let end = range.end.min(begin + READ_LEN);
-            // The read itself reports damage.
+            // The result can be ignored, because `read` itself reports corruption.
             pace(end - begin).then(|| file.read(begin..end)).is_some()
         })
     };

@@ -1,5 +1,8 @@
-//! The exchange's state according to the committed events: market, orders, accounts and their past. Requests are
-//! answered from it.
+//! The web node's read model: the market, orders, accounts and their history.
+//!
+//! It is built only from committed events, so reads never reach the engine and never show a result that a
+//! failover could undo. Public data is always recorded. Private history is recorded only for the API keys
+//! that this node serves, called traders here, and for their participants.
 
 use crate::auction::Calls;
 use crate::corrections::{Amendments, Correction};
@@ -29,63 +32,70 @@ use wire::{
     ParticipantId, Price, Qty, SessionId, Symbol, TradeId,
 };
 
-/// The state up to one event.
+/// The exchange's state as of the last applied event.
 #[derive(Clone, Debug)]
 pub struct ExchangeState {
     /// Books, recent trades and candles.
     pub market: Market,
     /// Orders and executions.
     pub orders: OrderManager,
-    /// Accounts.
+    /// Account balances and positions.
     pub ledger: Ledger,
-    /// Accounts that clients have opened, and their past. Only the owners of API keys ask for them.
+    /// Client-opened accounts and their history. Maintained only if this node has API keys, since no one else
+    /// can query them.
     pub(crate) wallet: Wallet,
     /// The last applied event.
     pub place: EventPosition,
     /// Open orders by session and by account.
     pub(crate) by_session: BTreeSet<(SessionId, OrderId)>,
     pub(crate) by_account: BTreeSet<(AccountId, OrderId)>,
-    /// The sessions of API keys and their participants. Only their past is kept.
+    /// The sessions of the API keys that this node serves. Private history is kept only for them and for
+    /// `participants`, their owners.
     pub(crate) traders: BTreeSet<SessionId>,
     pub(crate) participants: BTreeSet<ParticipantId>,
-    /// The traders of this node's file by their tokens, with their configured participants.
+    /// The session and configured participant of each token in this node's key file.
     pub(crate) own_tokens: BTreeMap<TokenHash, (SessionId, ParticipantId)>,
-    /// Every key of the log is a trader, and any participant may get one.
+    /// Whether this node serves the API keys stored in the log. If so, each of them counts as a trader, and
+    /// every participant's history is kept, because any may get a key later.
     pub(crate) serves_customers: bool,
     pub(crate) keyring: Keyring,
-    /// Complete only if it serves customers.
+    /// Data for the admin API. Complete only if `serves_customers` is set.
     pub(crate) directory: Directory,
-    /// What the traders' requests of this day did.
+    /// The requests that traders have executed in this trading day, used to recognise retries.
     pub(crate) executed: ExecutedRequests<ExecutedRequest>,
-    /// When the trading day began. A checkpoint of release 0.3 or earlier does not say, and its own time stands in.
+    /// When the trading day began. Checkpoints from release 0.3 or earlier lack this, so the checkpoint's own
+    /// time is used instead.
     pub(crate) day_began: Nanos,
-    /// What no longer fits in memory.
+    /// The history logs, which spill to disk.
     pub(crate) history: History,
-    /// The logs of order updates begin after this event: 0, or that of a checkpoint that had no such logs.
+    /// The order update logs cover only events after this one. It is 0 unless the node started from a
+    /// checkpoint without those logs.
     pub(crate) updates_after: Outbound,
     pub(crate) calls: Calls,
     pub(crate) market_buys: MarketBuys,
     /// Trades that were corrected or busted, of all days.
     pub(crate) corrections: BTreeMap<TradeId, Correction>,
     pub(crate) amendments: Amendments,
-    /// The sessions that have had orders; `None` after a released checkpoint, which does not say.
+    /// The sessions that have ever had an order. `None` if unknown, because the node started from a
+    /// checkpoint of an earlier release.
     pub(crate) sessions_with_orders: Option<BTreeSet<SessionId>>,
-    /// The active rules, if they are 7 or later.
+    /// The active rules version. Reliable only from version 7 on, since older checkpoints do not store it.
     pub(crate) rules: wire::Rules,
     pub(crate) hashed_keys: Arc<HashedKeys>,
-    /// Whether the exchange knows ClOrdIDs of more than 20 characters.
+    /// Whether the active rules allow ClOrdIDs of more than 20 characters.
     pub(crate) knows_long_ids: bool,
-    /// Whether new orders have such ClOrdIDs. Since a key must have the same ClOrdID at every web node, this
-    /// begins with a trading day.
+    /// Whether new orders use long ClOrdIDs. Every web node must map an idempotency key to the same ClOrdID,
+    /// so the encoding switches only at the start of a trading day.
     pub(crate) has_long_ids: bool,
-    /// The same for the ids of rules 6, which travel beside their keys.
+    /// Whether new orders use the arbitrary ids of rules version 6, whose full string is sent along with its
+    /// hash. Like `has_long_ids`, this switches only at the start of a trading day.
     pub(crate) has_any_ids: bool,
 }
 
-/// What a trader's request did.
+/// The effect of an executed request, kept to recognise its retries.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ExecutedRequest {
-    /// `amount` is that of an order by amount.
+    /// A new order. `amount` is set if the order was sized by an amount of money instead of a quantity.
     Placed {
         order: OrderId,
         terms: Terms,
@@ -104,7 +114,7 @@ pub(crate) enum ExecutedRequest {
     },
 }
 
-/// What stands in a record that has no execution.
+/// The placeholder in an order update that has no execution.
 const NO_EXECUTION: HistoricExecution = HistoricExecution {
     trade: TradeId(0),
     at: Nanos(0),
@@ -156,7 +166,7 @@ impl ExchangeState {
         }
     }
 
-    /// Keeps the past of these sessions and their participants.
+    /// Records the private history of these sessions and their participants.
     #[must_use]
     pub fn with_traders(
         mut self,
@@ -169,7 +179,7 @@ impl ExchangeState {
         self
     }
 
-    /// Keeps all of the past, in files of this directory. It must exist.
+    /// Stores the full history in files in `directory`, which must exist.
     #[must_use]
     pub fn with_history(mut self, directory: PathBuf) -> Self {
         self.wallet.use_directory(&directory);
@@ -177,7 +187,8 @@ impl ExchangeState {
         self
     }
 
-    /// A state before the first event that keeps the past of the same owners in the same directory. This one has applied no event either.
+    /// Creates an empty state with the same traders and history directory. `self` must not have applied any
+    /// event.
     pub(crate) fn begun_again(&self, limits: &market::Limits) -> Self {
         Self {
             wallet: self.wallet.clone(),
@@ -197,7 +208,7 @@ impl ExchangeState {
     /// The event contradicts earlier ones.
     pub fn apply(&mut self, event: &Event<'_>) -> Result<(Change, Outcome), Inconsistent> {
         self.history.handle_time(event.header().timestamp);
-        // An operator can set the time of the log back.
+        // An operator can set the log's time back. Keep the start of the day from ending up in the future.
         self.day_began = self.day_began.min(self.history.time);
         self.ledger.apply(event, &self.orders);
         if !self.traders.is_empty() {
@@ -218,7 +229,7 @@ impl ExchangeState {
                 self.record_client_order_id(event, &order);
             }
             Outcome::Done { session, after, .. } => self.close(event.header(), session, &after),
-            // A replace can leave nothing open too.
+            // Like a fill, a replace can finish an order by leaving no open quantity.
             Outcome::Filled { session, after, .. } | Outcome::Changed { session, after, .. }
                 if { after.leaves } == Qty(0) =>
             {
@@ -251,7 +262,7 @@ impl ExchangeState {
         }
     }
 
-    /// Records what is asked for later: trades, and the requests, executions and movements of traders.
+    /// Records the data for later queries: public trades, and traders' requests, executions and movements.
     fn record(&mut self, event: &Event<'_>, change: &Change, outcome: &Outcome) {
         let header = event.header();
         if let Some(trade) = change.trade.filter(|trade| trade.standing == TradeStatus::Done) {
@@ -288,7 +299,7 @@ impl ExchangeState {
             EventData::TradeBusted(body) => self.correct(event, &body.trade, TradeStatus::Busted),
             EventData::TradeCorrected(body) => self.correct(event, &body.trade, TradeStatus::Corrected),
             EventData::PhaseChanged(body) => self.calls.handle_phase(body.instrument, event),
-            // Corrections of trades change the accounts.
+            // Keep as many trades as the engine does. It can correct any of them, which changes balances.
             EventData::LimitRaised(body) if body.limit == EngineLimit::Trades => {
                 self.orders.raise_executions(body.value);
             }
@@ -322,7 +333,7 @@ impl ExchangeState {
         }
     }
 
-    /// Records what an event changed of a trader's order, and its execution.
+    /// Appends an order's new state, and its execution if there is one, to the owner's history.
     fn record_order(
         &mut self,
         (owner, header): (Owner, &EventHeader),
@@ -371,7 +382,7 @@ impl ExchangeState {
             view,
             execution: execution.unwrap_or(NO_EXECUTION),
         };
-        // Without a key, a participant has no subscriber that could miss them.
+        // Skip order updates for a participant without an API key, since it cannot have subscribers.
         if !matches!(owner, Owner::Participant(participant) if !self.participants.contains(&participant)) {
             self.history.push(LogKey::OrderUpdates(owner), &update);
         }
@@ -408,7 +419,7 @@ impl ExchangeState {
         self.executed.insert(trader, cl_ord_id, request);
     }
 
-    /// The instrument whose order has changed, if it is in a call.
+    /// The instrument of the changed order, if that instrument is in an auction call.
     pub(crate) fn call_changed_by(&self, outcome: &Outcome) -> Option<InstrumentId> {
         let (Outcome::Opened { order, .. }
         | Outcome::Changed { after: order, .. }
@@ -425,13 +436,15 @@ impl ExchangeState {
         self.market.books().market_orders_name_no_price()
     }
 
-    /// The owner of a key, if it was created while the exchange ran, and the rules give such customers shares.
+    /// The owner of an API key if it is a customer, meaning a participant created at runtime, and the active
+    /// rules give customers their own quotas.
     pub(crate) fn customer_of(&self, key: SessionId) -> Option<wire::ParticipantId> {
         let owner = self.ledger.participant_of(key).filter(|owner| owner.0 >= wire::customers::FIRST_CREATED);
         owner.filter(|_| self.administered_rules().isolates_customers())
     }
 
-    /// The active rules, as far as the administration API needs to know them: it does not work before rules 6.
+    /// The active rules version, but at least 6. That is enough for the admin API, which does not work under
+    /// earlier versions.
     pub(crate) fn administered_rules(&self) -> wire::Rules {
         wire::Rules(self.directory.rules_7.rules.max(6))
     }
@@ -443,17 +456,18 @@ impl ExchangeState {
         self.orders.instruments().find(|instrument| { instrument.terms.symbol } == symbol)
     }
 
-    /// The sessions through which a key trades, one for each web node that has it in its file. New orders go to the first, so that
-    /// the engine recognises a request that is repeated at another node.
+    /// The sessions through which an API key trades: one per web node that has the key in its key file. New
+    /// orders always use the first, so that the engine recognises a request that is retried at another node.
     pub(crate) fn sessions_of(&self, session: SessionId) -> impl Iterator<Item = SessionId> + Clone {
         let is_same_owner =
             move |other| self.ledger.participant_of(other) == self.ledger.participant_of(session);
         self.keyring.sharing(session).filter(move |other| *other == session || is_same_owner(*other))
     }
 
-    /// The traders in whose past the events of a session belong.
+    /// The traders whose history must include this session's events.
     pub(crate) fn traders_of(&self, session: SessionId) -> impl Iterator<Item = SessionId> {
-        // Until this node's session has shown its token at a logon, only the file says that it has the same one.
+        // Also include this node's session for the same token if it has not logged on yet. Until it does,
+        // only the key file links the two sessions.
         let token = self.keyring.logon_token(session);
         let waiting = token.and_then(|token| self.own_tokens.get(&token)).filter(|(own, configured)| {
             let owner = self.ledger.participant_of(*own).unwrap_or(*configured);
@@ -463,7 +477,7 @@ impl ExchangeState {
         logged_on.chain(waiting.map(|(own, _)| *own))
     }
 
-    /// The same with the session's participant.
+    /// The owners whose history must include this session's events: its traders and its participant.
     pub(crate) fn owners_of(&self, session: SessionId) -> impl Iterator<Item = Owner> {
         let participant = self.ledger.participant_of(session).filter(|owner| self.keeps_past_of(*owner));
         self.traders_of(session).map(Owner::Key).chain(participant.map(Owner::Participant))
@@ -473,7 +487,7 @@ impl ExchangeState {
         self.serves_customers || self.participants.contains(&participant)
     }
 
-    /// The participant of a key; the key itself if it has none.
+    /// The participant that owns an API key, or the key itself if it has no participant.
     pub(crate) fn whole_owner(&self, key: SessionId) -> Owner {
         self.ledger.participant_of(key).map_or(Owner::Key(key), Owner::Participant)
     }
@@ -489,13 +503,13 @@ impl ExchangeState {
         }
     }
 
-    /// An order of this session's key that is still kept.
+    /// An order that is still in memory and belongs to this session's API key.
     #[must_use]
     pub fn order_of(&self, session: SessionId, id: OrderId) -> Option<&TrackedOrder> {
         self.orders.order(id).filter(|order| self.sessions_of(session).any(|own| own == order.session))
     }
 
-    /// The order of this session that was entered with this ClOrdID: an open one, or one of this day.
+    /// The session's order that was entered with this ClOrdID, if it is open or from the current trading day.
     #[must_use]
     pub(crate) fn order_entered_as(&self, session: SessionId, cl_ord_id: ClOrdId) -> Option<OrderId> {
         match self.executed.get(session, cl_ord_id) {
@@ -510,7 +524,8 @@ impl ExchangeState {
             self.by_session.range((session, *ALL.start())..=(session, *ALL.end())).map(|(_, order)| *order)
         };
         let mut owners = self.sessions_of(session).filter(|session| of(*session).next().is_some());
-        // Several have orders only until those from before rules 6 have ended.
+        // Usually only one of the key's sessions has open orders. Merging is needed only while orders from
+        // before rules version 6 remain.
         let (only, mut merged) = match owners.clone().count() {
             0 | 1 => (owners.next().map(of), Vec::new()),
             _ => (None, owners.flat_map(of).collect()),
@@ -532,7 +547,8 @@ impl ExchangeState {
         ids.into_iter().rev().filter_map(|order| self.orders.order(order))
     }
 
-    /// The account of a participant's orders that name none: its first one of the configuration, or else the first that was opened.
+    /// The account for orders that specify none: the participant's first configured account, or else the
+    /// first that it opened.
     pub(crate) fn default_account(&self, owner: ParticipantId) -> Option<AccountId> {
         let configured = self
             .ledger
@@ -542,7 +558,7 @@ impl ExchangeState {
         configured.or_else(|| self.wallet.accounts.first_of(owner))
     }
 
-    /// The available and the withheld money of any account, by currency.
+    /// The available and reserved balance of a configured or client-opened account, by currency.
     pub(crate) fn balances(&self, account: AccountId) -> Vec<(CurrencyId, Money, Money)> {
         if self.ledger.owner_of(account).is_none() {
             let funds = self.wallet.accounts.funds(account).into_iter();
@@ -562,7 +578,7 @@ impl ExchangeState {
         self.ledger.money_of(account).map(balance).collect()
     }
 
-    /// The shares of an instrument that the open sells of an account withhold.
+    /// The shares of an instrument that are reserved for an account's open sell orders.
     pub(crate) fn withheld_shares(&self, account: AccountId, id: InstrumentId) -> i128 {
         let mut shares = 0;
         self.withheld(account, |_, order, needs| {
@@ -571,8 +587,8 @@ impl ExchangeState {
         shares
     }
 
-    /// Passes on what each open order of an account has withheld: money in the currency's unit, or shares of
-    /// the instrument.
+    /// Calls `tell` with the amount reserved for each open order of an account: money in minor units, or
+    /// shares of the instrument.
     pub fn withheld(&self, account: AccountId, mut tell: impl FnMut(&Instrument, OrderView, i128)) {
         for (_, order) in self.by_account.range((account, *ALL.start())..=(account, *ALL.end())) {
             let Some((_, mut resting)) = self.market.books().order(*order) else { continue };
@@ -584,8 +600,8 @@ impl ExchangeState {
         }
     }
 
-    /// Whether all effects of an order's command have arrived, as far as that is visible: the order is
-    /// finished, or it rests in a book that is not crossed.
+    /// Whether all events of an order's command appear to have arrived: the order is finished, or it rests in
+    /// an uncrossed book.
     #[must_use]
     pub fn is_complete(&self, id: OrderId) -> bool {
         let Some(order) = self.orders.order(id).filter(|order| !order.done) else { return true };
@@ -594,19 +610,20 @@ impl ExchangeState {
         rests && !is_immediate(&terms) && self.is_command_complete(terms.instrument)
     }
 
-    /// Whether no further events of the present command must follow for this book.
+    /// Whether an instrument's book is settled. `false` means that the current command must have more events;
+    /// `true` does not prove that it has none.
     #[must_use]
     pub fn is_command_complete(&self, instrument: InstrumentId) -> bool {
         self.market.books().is_settled(instrument)
     }
 }
 
-/// The ClOrdID with which an order was entered. Each change gives it another one.
+/// The ClOrdID with which an order was entered. Each replace gives the order a new one.
 pub(crate) fn entered_as(order: &TrackedOrder) -> ClOrdId {
     order.former_names.first().copied().unwrap_or(order.view.cl_ord_id)
 }
 
-/// An order that has no id.
+/// A view of an order that has not been placed, and so has no id.
 pub(crate) fn unplaced(terms: Terms, cl_ord_id: ClOrdId) -> OrderView {
     OrderView {
         order: OrderId(0),

@@ -72,8 +72,8 @@ impl Ticker {
     }
 }
 
-/// The last 24 hours as one candle; `None` without a trade. Whole hours are read as such, since there can be
-/// thousands of instruments.
+/// The last 24 hours as one candle, or `None` if nothing traded. Whole hours are read from the hourly candles
+/// to keep this cheap for thousands of instruments.
 fn last_day(instrument: &Instrument, now: Nanos, state: &ExchangeState) -> Option<Candle> {
     let begin = now.0.saturating_sub(24 * HOUR).next_multiple_of(STEP);
     let first_hour = begin.next_multiple_of(HOUR);

@@ -1,4 +1,4 @@
-//! What all requests that change something share: each becomes one command of the log.
+//! Shared handling of admin requests that change state. Each request becomes one command in the log.
 
 use super::Admin;
 use super::operator::Operator;
@@ -27,7 +27,7 @@ pub(super) trait Action: DeserializeOwned + ToSchema + Send + 'static {
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem>;
 }
 
-/// What a request is read with.
+/// The context for turning a request into a command.
 pub(super) struct Context<'a> {
     pub(super) admin: &'a Admin,
     pub(super) state: &'a ExchangeState,
@@ -45,7 +45,8 @@ pub(super) async fn perform<A: Action>(
     let (action, act) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
     let (command, secret) = {
         let state = admin.app.state();
-        // A new exchange announces its rules right after the start of its first epoch.
+        // A new exchange announces its rules version just after its first epoch starts. Until then, ask for a
+        // retry instead of reporting outdated rules.
         if state.place.outbound.0 <= 1 {
             let then = "the exchange is being founded; try again";
             return Err(Problem::not_current(&admin.app.progress, admin.app.clock.now(), then));
@@ -68,7 +69,7 @@ pub(super) fn respond(outcome: &Outcome) -> Response {
     (if is_open { StatusCode::ACCEPTED } else { StatusCode::OK }, json(outcome)).into_response()
 }
 
-/// A short text of the log.
+/// Parses a field into one of the log's fixed-size string types.
 pub(super) fn text<T>(
     field: &'static str,
     text: &str,
@@ -88,7 +89,7 @@ impl From<InvalidField> for Problem {
 }
 
 impl Context<'_> {
-    /// The hash of a new token, which the answer shows.
+    /// Generates a token and returns its hash. The token itself appears only in the response.
     pub(super) fn new_secret(&mut self) -> TokenHash {
         TokenHash::of_token(self.secret.insert(crate::api::keys::new_token()).as_bytes())
     }
@@ -98,12 +99,12 @@ impl Context<'_> {
         self.state.instrument(symbol).map(|found| found.terms).ok_or_else(unknown)
     }
 
-    /// All instruments without a symbol.
+    /// The instrument with this symbol, or `InstrumentId::ALL` if no symbol is given.
     pub(super) fn instrument_or_all(&self, symbol: Option<&str>) -> Result<InstrumentId, Problem> {
         symbol.map_or(Ok(InstrumentId::ALL), |symbol| Ok(self.instrument(symbol)?.instrument))
     }
 
-    /// The number and the decimals of an asset.
+    /// The id and the decimals of an asset.
     pub(super) fn asset(&self, field: &'static str, code: &str) -> Result<(CurrencyId, u8), Problem> {
         let unknown = || {
             Problem::rule(field, Code::UnknownCurrency, format!("there is no asset {code:?}: add it first"))
@@ -130,7 +131,7 @@ impl Context<'_> {
     }
 }
 
-/// An enum of the API that stands for one of the log.
+/// Defines the API counterpart of a wire enum, with conversions in both directions.
 macro_rules! choice {
     ($(#[$doc:meta])* $name:ident for $of:ty { $($variant:ident),* }) => {
         $(#[$doc])*
@@ -152,7 +153,7 @@ macro_rules! choice {
     };
 }
 
-/// The bodies of requests.
+/// Adds the derives and attributes that all request bodies share.
 macro_rules! requests {
     ($($request:item)*) => {$(
         #[derive(serde::Deserialize, utoipa::ToSchema)]

@@ -1,6 +1,7 @@
-//! Instructions that wait for a second operator, and instructions that were signed elsewhere.
+//! Instructions that await a second operator's approval, and instructions that were signed elsewhere.
 //!
-//! From rules 7 on those that wait are in the log, and before in this node's memory. Each can be fetched as a file for `lockstep approve`.
+//! Since rules version 7, pending instructions are stored in the log. Under earlier versions they are kept in
+//! this node's memory. Each can be downloaded as a file for `lockstep approve`.
 
 use super::Admin;
 use super::actions::{respond, text};
@@ -32,12 +33,12 @@ const MAX_WAITING: usize = 1_000;
 
 type Waiting = BTreeMap<u64, (Instruction, SignedInstruction)>;
 
-/// Those that the log cannot hold.
+/// Instructions that await approval in this node's memory, because they cannot be stored in the log.
 #[derive(Debug, Default)]
 pub(super) struct Approvals(Mutex<Waiting>);
 
 impl Approvals {
-    /// Those that have not expired.
+    /// Locks the pending instructions and drops the expired ones.
     fn at(&self, now: Nanos) -> MutexGuard<'_, Waiting> {
         let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         waiting.retain(|_, (instruction, _)| instruction.until >= now);
@@ -127,7 +128,7 @@ pub(super) async fn list(State(admin): State<Arc<Admin>>, _: Operator) -> Respon
     json(&ApprovalList { approvals })
 }
 
-/// The instruction, if this operator may give it.
+/// Finds a pending instruction, and checks that this operator has the permission for it.
 fn find(admin: &Admin, operator: &Operator, id: &str) -> Result<(Instruction, SignedInstruction), Problem> {
     let found = u64::from_str_radix(id, 16).ok().and_then(|id| admin.waiting(id..=id).pop());
     let found = found.ok_or_else(|| {
@@ -192,7 +193,8 @@ pub(super) struct Signature {
     value: String,
 }
 
-/// The signatures are all the authentication that it needs.
+/// Forwards an instruction that was signed elsewhere. Its signatures authenticate it, so no bearer token is
+/// required.
 pub(super) async fn forward(State(admin): State<Arc<Admin>>, body: Bytes) -> Result<Response, Problem> {
     if !admin.has_operators() {
         return Err(Problem::new(
@@ -216,7 +218,8 @@ pub(super) async fn forward(State(admin): State<Arc<Admin>>, body: Bytes) -> Res
             .signatures
             .push(OperatorSignature { by: text("operator", &operator, OperatorName::new)?, signature });
     }
-    // The console checks that all nodes know the rules before it activates them.
+    // Forward only ordinary commands. A rules activation must go through the console, which first checks that
+    // all nodes support the version.
     let is_plain = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind != wire::CommandKind::RulesVersion as u8);
     if !is_plain || !admin.app.state().has_rules_6() {
         return Err(Problem::rule(

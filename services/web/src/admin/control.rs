@@ -1,4 +1,5 @@
-//! The thread that sends instructions to the supervisors until they have decided, and watches the cluster for the page.
+//! The thread that resends operators' instructions until the supervisors accept or reject them. It also
+//! collects the cluster status for the admin page.
 
 use cluster::status::Detail;
 use cluster::{EngineMode, InstructionRefusal, Message, Priority, Role, SignedInstruction};
@@ -12,14 +13,15 @@ use tokio::sync::{Semaphore, oneshot, watch as latest};
 use watch::monitor::ClusterMonitor;
 use wire::Nanos;
 
-/// How often an instruction is repeated until it is answered.
+/// How often an unanswered instruction is resent.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
 const STATUS_INTERVAL: Nanos = Nanos::from_millis(500);
-/// Instructions that wait for the supervisors, beside the urgent ones.
+/// The most non-urgent instructions that may wait for the supervisors. Urgent ones are not limited.
 const MAX_WAITING: usize = 1_024;
-/// So many new customers are sent at a time. The supervisors record one instruction after the other, and other work waits for those before it.
+/// The most bulk instructions (customer creations) in flight. The supervisors record instructions one at a
+/// time, so a long backlog would delay everything else.
 const MAX_BULK_SENT: usize = 3;
-/// The same for other instructions that are not urgent. The supervisors have a limited number of places for all web nodes.
+/// The most normal-priority instructions in flight. All web nodes share the supervisors' limited queue.
 const MAX_NORMAL_SENT: usize = 8;
 
 #[derive(Debug)]
@@ -28,14 +30,14 @@ struct Submission {
     signed: SignedInstruction,
     priority: Priority,
     send_at: Nanos,
-    /// Closed once the request has ended.
+    /// Delivers the supervisors' decision. It is closed if the HTTP request has ended.
     verdict: oneshot::Sender<Result<(), InstructionRefusal>>,
 }
 
-/// What the nodes have reported.
+/// The cluster's status, as reported by its nodes.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterView {
-    /// As `lockstep status --json` prints it.
+    /// The document that `lockstep status --json` prints.
     pub(super) status: Value,
     pub(super) limits: Vec<LimitUsage>,
 }
@@ -66,7 +68,8 @@ impl Control {
         Ok((Self { submissions, places, instance, thread: handle.thread().clone(), view }, handle))
     }
 
-    /// The supervisors' decision; `None` if too many instructions wait. It is sent until the future is dropped.
+    /// Sends an instruction and waits for the supervisors' decision. Returns `None` if the queue is full.
+    /// Dropping the future stops the resends.
     pub(super) async fn submit(
         &self,
         id: u64,
@@ -80,12 +83,12 @@ impl Control {
         decided.await.ok()
     }
 
-    /// What the last leading supervisor has reported as the cluster's instance. This waits for the first report.
+    /// The cluster's instance id, as last reported by a leading supervisor. Waits for the first report.
     pub(super) async fn instance(&self) -> Option<u64> {
         *self.instance.clone().wait_for(Option::is_some).await.ok()?
     }
 
-    /// The same without waiting.
+    /// The cluster's instance id, or `None` if no leading supervisor has reported it yet.
     pub(super) fn known_instance(&self) -> Option<u64> {
         *self.instance.borrow()
     }
@@ -107,7 +110,7 @@ fn run(
         monitor.poll(&mut |_, message| {
             let (id, verdict) = match message {
                 Message::InstructionAccepted { id, .. } => (id, Ok(())),
-                // There is room again as soon as the commands before it are committed.
+                // Ignore `TooManyPending` and keep resending. Capacity frees up as earlier commands commit.
                 Message::InstructionRefused { id, why } if why != InstructionRefusal::TooManyPending => {
                     (id, Err(why))
                 }

@@ -1,4 +1,4 @@
-//! Who owes what after busts and corrections.
+//! Lists the negative balances left by trade busts and corrections.
 
 use super::Admin;
 use super::operator::Operator;

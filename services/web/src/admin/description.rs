@@ -134,7 +134,7 @@ fn body(schema: &Value) -> Value {
     json!({ "required": true, "content": { "application/json": { "schema": schema } } })
 }
 
-/// An endpoint whose answer is a `T`.
+/// Describes an endpoint whose response body is a `T`.
 fn endpoint<T: ToSchema>(
     (method, path): (&'static str, &'static str),
     handler: MethodRouter<Arc<Admin>>,

@@ -17,9 +17,9 @@ use zerocopy::IntoBytes;
 
 /// The most decimals of an asset, and of a price.
 const MAX_DECIMALS: (u8, u8) = (18, 12);
-/// How many more decimals than prices and quantities together the paying asset may have.
+/// The most by which the quote asset's decimals may exceed the sum of the price and quantity decimals.
 const MAX_SURPLUS_DECIMALS: u8 = 12;
-/// The call after a price has left the corridor.
+/// The length of the volatility auction that starts when a price leaves the corridor.
 const INTERRUPTION_MS: u32 = 120_000;
 
 choice!(
@@ -32,7 +32,8 @@ requests! {
     pub(super) struct AddAsset {
         /// Its code, of up to 8 characters.
         code: String,
-        /// The decimals of its smallest unit, up to 18. One that pays for an instrument needs those of a price and a quantity together.
+        /// The decimals of its smallest unit, up to 18. One that pays for an instrument needs those of a
+        /// price and a quantity together.
         decimals: u8,
     }
 
@@ -44,9 +45,11 @@ requests! {
         base: Option<String>,
         /// The asset that pays.
         quote: String,
-        /// The step of its prices, such as "0.01". Its decimals are those of all prices, unless `priceDecimals` gives more.
+        /// The step of its prices, such as "0.01". Its decimals are those of all prices, unless
+        /// `priceDecimals` gives more.
         tick: String,
-        /// The step of its quantities, such as "0.0001". Its decimals are those of all quantities, unless `quantityDecimals` gives more.
+        /// The step of its quantities, such as "0.0001". Its decimals are those of all quantities, unless
+        /// `quantityDecimals` gives more.
         lot: String,
         /// Allows a finer tick later.
         price_decimals: Option<u8>,
@@ -60,13 +63,15 @@ requests! {
         reference_price: Option<String>,
         /// Orders that are priced further from the reference price are rejected.
         collar: Option<String>,
-        /// A trade that would be further from the last price, in percent, begins an auction of two minutes instead.
+        /// A trade that would be further from the last price, in percent, begins an auction of two minutes
+        /// instead.
         corridor: Option<String>,
         /// Its first phase; by default that of the calendar, or `continuous`.
         phase: Option<NewPhase>,
     }
 
-    /// Changes the ticks, the lot or the fees of an instrument, or delists it. Open orders keep their prices, places and fees.
+    /// Changes the ticks, the lot or the fees of an instrument, or delists it. Open orders keep their prices,
+    /// places and fees.
     pub(super) struct ChangeInstrument {
         /// The instrument.
         symbol: String,
@@ -126,8 +131,8 @@ requests! {
         participant: Option<u32>,
     }
 
-    /// Raises a limit of the exchange, to at most four times its value. `lockstep raise-limit` allows more, after it has checked the
-    /// engines' memory.
+    /// Raises a limit of the exchange, to at most four times its value. `lockstep raise-limit` allows more,
+    /// after it has checked the engines' memory.
     pub(super) struct RaiseEngineLimit {
         /// Its name in `limits` of the overview.
         limit: String,
@@ -183,7 +188,8 @@ fn attach_minimum(
     Ok(())
 }
 
-/// Before rules 7 the exchange cannot tell.
+/// Whether the engine should reject a bust or correction that leaves a negative balance. It supports this
+/// check only since rules version 7.
 fn unless_debt(allow_debt: Option<bool>, context: &Context<'_>) -> bool {
     allow_debt == Some(false) && context.state.administered_rules().reports_debts()
 }
@@ -337,7 +343,7 @@ impl Action for SetReferencePrice {
     }
 }
 
-/// A trade that can still be changed, and the terms of its instrument.
+/// Looks up a trade that can still be busted or corrected, along with its instrument's terms.
 fn trade(context: &Context<'_>, id: &str) -> Result<(TradeId, InstrumentTerms), Problem> {
     let orders = &context.state.orders;
     let found = id.trim().parse().ok().and_then(|id| orders.execution(TradeId(id)));

@@ -1,15 +1,16 @@
-//! The operators' API and page, on an address of their own (docs/guides/administration.md).
+//! The operators' API and page, served on a separate address (docs/guides/administration.md).
 //!
-//! This node has no authority of its own. Each instruction is signed with the operator's key, here or by the operator, and the supervisors
-//! check it as they check those of the console: permissions, and whether a second operator is needed.
+//! The web node has no authority of its own. Each instruction is signed with the operator's key, either here
+//! or by the operator. The supervisors then check its permissions and whether it needs a second operator,
+//! just as for the console.
 //!
 //! | file | job |
 //! |---|---|
-//! | `operator` | who asks, and its signature |
-//! | `actions`, `market`, `customers`, `customer_terms`, `money` | requests as commands of the log |
-//! | `submit`, `rejections`, `approvals` | from a command to its result; those that wait for a second operator |
+//! | `operator` | authenticates operators and signs their instructions |
+//! | `actions`, `market`, `customers`, `customer_terms`, `money` | turn requests into commands |
+//! | `submit`, `rejections`, `approvals` | submit commands, report results, and handle approvals |
 //! | `control` | the thread that talks to the supervisors |
-//! | `reads`, `debts` | what the page shows |
+//! | `reads`, `debts` | the data that the page shows |
 //! | `description` | OpenAPI |
 
 mod actions;
@@ -49,7 +50,7 @@ use wire::keys::TokenHash;
 
 const SIGN_IN: &str = "/admin/v1/signIn";
 
-/// What the handlers share.
+/// The state shared by the admin API's handlers.
 #[derive(Debug)]
 pub(crate) struct Admin {
     app: Arc<App>,
@@ -57,7 +58,7 @@ pub(crate) struct Admin {
     results: Arc<Results>,
     approvals: Approvals,
     operators: LiveOperators,
-    /// This node's session for the keys of the log, and its token.
+    /// This node's trusted session, which acts for the API keys stored in the log, and the hash of its token.
     own_session: (SessionId, TokenHash),
 }
 
@@ -84,7 +85,8 @@ pub(crate) fn router(
     }
     Ok(current
         .route_layer(from_fn_with_state(Arc::clone(app), guard::require_current))
-        // The health of the cluster matters most while the exchange does not run.
+        // The following routes work even if this node's state is stale: cluster health matters most when the
+        // exchange is down.
         .route(reads::OVERVIEW, get(reads::overview))
         .route(SIGN_IN, get(operator::sign_in))
         .route("/admin/v1/openapi.json", get(|| async { crate::api::json(&admin_openapi()) }))
@@ -107,7 +109,8 @@ async fn index() -> Response {
     (headers, include_str!("../../assets/operator.html")).into_response()
 }
 
-/// Without operators' keys only the address protects this API. So a page of another site must not reach it under a name of that site.
+/// Guards against DNS rebinding, and adds the security headers. Without operator keys, only the bind address
+/// protects this API, so the `Host` header must then name the loopback interface.
 async fn pass(State(admin): State<Arc<Admin>>, request: Request, next: Next) -> Response {
     let host = request.headers().get(HOST).and_then(|host| Authority::try_from(host.as_bytes()).ok());
     let is_local = host.is_some_and(|host| {

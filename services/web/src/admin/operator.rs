@@ -1,5 +1,6 @@
-//! The operator of a request. Its bearer token is its key, a challenge that it has signed, or its name where the configuration lists no
-//! operators. A key is used for this request, and not kept.
+//! Authenticates the operator behind an admin request. The bearer token is the operator's private key, a
+//! signed challenge, or just a name if the configuration lists no operators. A private key is used for that
+//! one request and never stored.
 
 use super::Admin;
 use crate::api::{Code, Problem, guard, json};
@@ -27,39 +28,41 @@ pub(super) struct Operator {
     signing: Signing,
 }
 
-/// How an operator's instructions get its signature.
+/// How an operator's instructions are signed.
 #[derive(Debug)]
 enum Signing {
-    /// They need none.
+    /// The cluster lists no operators, so instructions need no signature.
     NotNeeded,
-    /// It has sent its key.
+    /// The operator sent the private key, so this node signs.
     Here(Ed25519KeyPair),
-    /// It signs them itself.
+    /// The operator signs each instruction on the client side.
     Elsewhere,
 }
 
 /// How long a signed challenge lets an operator read and prepare instructions.
 const SIGN_IN_VALIDITY: Nanos = Nanos(12 * 3_600 * Nanos::SECOND.0);
-/// It keeps the signature of a challenge apart from that of an instruction.
+/// Domain separation: keeps a sign-in signature from being valid as the signature of an instruction.
 const SIGN_IN_PREFIX: &str = "lockstep sign-in\0";
 
 /// What an operator signs so as not to send its key.
 #[derive(Serialize, ToSchema)]
 pub(super) struct SignIn {
-    /// Sign "lockstep sign-in", a zero byte and this. For 12 hours the bearer token is then this, a dot, and the signature in Base64.
-    /// Absent if the cluster lists no operators.
+    /// Sign "lockstep sign-in", a zero byte and this. For 12 hours the bearer token is then this, a dot, and
+    /// the signature in Base64. Absent if the cluster lists no operators.
     challenge: Option<String>,
 }
 
 pub(super) async fn sign_in(State(admin): State<Arc<Admin>>) -> Response {
-    // The cluster's health must be visible also while no supervisor has ever led.
+    // Fall back to the configured cluster id, so that operators can sign in and see the cluster's health even
+    // if no supervisor has ever been leader.
     let cluster = admin.control.known_instance().unwrap_or(admin.app.configuration.cluster_id());
     json(&SignIn {
         challenge: admin.has_operators().then(|| format!("{cluster}.{}", admin.app.clock.now().0)),
     })
 }
 
-/// The bytes that a token says were signed, and the signature, if its challenge is of this cluster and recent.
+/// Splits a token into the signed message and its signature, without verifying the signature. Returns `None`
+/// unless the challenge is recent and for this cluster.
 fn signed_challenge(admin: &Admin, token: &str) -> Option<(String, Vec<u8>)> {
     let (challenge, signature) = token.rsplit_once('.')?;
     let (cluster, at) = challenge.split_once('.')?;
@@ -72,10 +75,11 @@ fn signed_challenge(admin: &Admin, token: &str) -> Option<(String, Vec<u8>)> {
 }
 
 impl Operator {
-    /// Whether it can give a request by itself, as the supervisors will decide.
+    /// Whether this operator can authorize the request without a second operator. This predicts the
+    /// supervisors' decision.
     ///
     /// # Errors
-    /// It may not give the request at all.
+    /// The operator lacks the permission for the request.
     pub(super) fn suffices_for(&self, admin: &Admin, request: &OperatorRequest) -> Result<bool, Problem> {
         let alone = [Signer { name: self.name, key: &[], may: &self.may }];
         match request
@@ -88,7 +92,8 @@ impl Operator {
         }
     }
 
-    /// Adds its signature. False if only the operator itself can.
+    /// Adds the operator's signature, if one is needed. Returns false if the operator must sign on the client
+    /// side.
     pub(super) fn sign(&self, signed: &mut SignedInstruction) -> bool {
         if let Signing::Here(key) = &self.signing {
             let signature = key.sign(&signed.signed_bytes()).as_ref().to_vec();

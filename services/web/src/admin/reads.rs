@@ -28,7 +28,7 @@ use wire::terms::{Phase, RiskLimits};
 use wire::{AccountId, AccountName, InstrumentId, Money, Nanos, ParticipantId, Qty};
 
 pub(super) const OVERVIEW: &str = "/admin/v1/overview";
-/// From this share on, in percent, a limit causes an alert.
+/// The usage of an engine limit, in percent, at which the overview shows an alert.
 const NEARLY_FULL: u64 = 80;
 /// The most accounts that are shown of one participant.
 const MAX_ACCOUNTS: usize = 100;
@@ -255,7 +255,7 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
             why.unwrap_or("it does not report")
         ));
     }
-    // The oldest trades are dropped, so that limit is always reached.
+    // Skip `trades`: the engine evicts the oldest trades, so being at that limit is normal.
     for usage in view.limits.iter().filter(|usage| usage.name != "trades") {
         let percent = u64::from(usage.used) * 100 / u64::from(usage.value.max(1));
         alerts.extend(

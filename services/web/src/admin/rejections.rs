@@ -1,4 +1,4 @@
-//! Why the exchange has rejected an operator's command, in words.
+//! Human-readable explanations for the engine's rejections of operators' commands.
 
 use crate::api::{Code, Problem};
 use axum::http::StatusCode;
@@ -52,7 +52,8 @@ fn in_words(kind: u8, reason: RejectReason) -> Option<&'static str> {
     })
 }
 
-/// `debts` are those that a bust or correction would have left; empty for other reasons.
+/// The error response for a rejected command. `debts` describes the negative balances that a bust or
+/// correction would have left, and is empty for other rejections.
 pub(super) fn rejected(kind: u8, reason: RejectReason, debts: &str) -> Problem {
     if !debts.is_empty() {
         let detail =

@@ -1,4 +1,7 @@
-//! From a command to its result: it is signed, the supervisors accept it, and its receipt comes back in its last event.
+//! Submits an operator's command and waits for its result.
+//!
+//! The command is tagged with a receipt id, signed and sent to the supervisors. The receipt comes back in the
+//! command's last event, which links the result to the waiting request.
 
 use super::Admin;
 use super::operator::Operator;
@@ -24,11 +27,13 @@ use wire::event::RejectReason;
 use wire::terms::OperatorAction;
 use wire::{Event, EventData, ExtraEvent, Nanos};
 
-/// No longer than its request waits, so that it is not executed after the answer that its result is unknown.
+/// How long an instruction is valid. This must not exceed `TIMEOUT`, or the instruction could still be
+/// accepted after the client was told that its outcome is unknown.
 const VALID_FOR: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// After this time an instruction that was not accepted has expired.
+/// How long a request waits for its result. By then, an instruction that was not accepted has expired.
 const TIMEOUT: Duration = Duration::from_secs(11);
-/// Clocks differ.
+/// Allowance for clock skew. It is subtracted from `MAX_VALIDITY`, so that the expiry is not too far ahead
+/// for a supervisor whose clock is behind this node's.
 const CLOCK_MARGIN: Nanos = Nanos(60 * Nanos::SECOND.0);
 
 /// How far an instruction has come.
@@ -87,7 +92,7 @@ pub(super) struct Unsigned {
     operator: String,
 }
 
-/// Why the exchange has rejected a command, and the debts that it would have left, in words.
+/// Why the engine rejected a command, and a description of any negative balances that it would have left.
 type Rejection = (RejectReason, String);
 
 type Waiter = oneshot::Sender<Result<Outcome, Rejection>>;
@@ -101,7 +106,8 @@ impl Results {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the events of a command, which the state has applied.
+    /// Resolves the request that waits for this command, if any. The state must have applied the events
+    /// already.
     pub(crate) fn record(&self, events: &[Event<'_>], state: &ExchangeState) -> Option<()> {
         let last = events.last()?;
         let waiter = self.waiters().remove(&{ last.attachments().value::<Receipt>()?.id })?;
@@ -126,7 +132,8 @@ impl Results {
     }
 }
 
-/// What the events of one command say, in one line. A change of all instruments has very many.
+/// Joins the descriptions of a command's events into one line. The list is truncated, because a command that
+/// affects all instruments has very many events.
 pub(super) fn summarize(texts: impl Iterator<Item = String>) -> String {
     const SHOWN: usize = 6;
     let mut texts: Vec<_> = texts.filter(|text| !text.is_empty()).collect();
@@ -165,7 +172,8 @@ impl Admin {
         self.sign_and_send(operator, &instruction, signed).await
     }
 
-    /// An operator that keeps its key to itself gets the bytes to sign instead.
+    /// Signs and sends an instruction. If the operator signs on the client side, returns the bytes to sign
+    /// instead.
     pub(super) async fn sign_and_send(
         &self,
         operator: &Operator,
@@ -187,7 +195,8 @@ impl Admin {
         Outcome { status, summary: self.describe(instruction), ..Outcome::default() }
     }
 
-    /// A signature is to be valid for this cluster alone, and not for a rehearsal with the same name and operators.
+    /// The cluster id to put in an instruction. Signed instructions use the instance id, so that they cannot
+    /// be replayed between this cluster and a rehearsal with the same name and operators.
     async fn cluster_to_sign_for(&self) -> Result<u64, Problem> {
         if !self.has_operators() {
             return Ok(self.app.configuration.cluster_id());
@@ -220,7 +229,8 @@ impl Admin {
         })
     }
 
-    /// What an instruction would do. It follows from the signed bytes, so that an operator approves what it reads.
+    /// Describes what an instruction would do. The text is derived from the signed content, so an operator
+    /// approves exactly what is shown.
     pub(super) fn describe(&self, instruction: &Instruction) -> String {
         let OperatorRequest::Command(order) = &instruction.request else {
             return format!("{:?}", instruction.request);
@@ -240,7 +250,8 @@ impl Admin {
         signed: SignedInstruction,
     ) -> Result<Outcome, Problem> {
         let delivered = self.deliver(instruction, signed.clone()).await;
-        // Supervisors follow it once, so one whose result is unknown can be approved again.
+        // Remove the pending approval only if the outcome is known. Otherwise it can safely be approved
+        // again, because the supervisors execute an instruction at most once.
         if matches!(&delivered, Ok(Some(_)) | Err(Problem { code: Code::Rejected, .. })) {
             self.approvals.remove(self.app.clock.now(), instruction.id);
         }
@@ -250,7 +261,8 @@ impl Admin {
         }
     }
 
-    /// The result; `None` if the supervisors find its signature valid, and want a second one.
+    /// Sends an instruction and waits for its result. Returns `None` if its signature is valid but the
+    /// supervisors require a second one.
     async fn deliver(
         &self,
         instruction: &Instruction,

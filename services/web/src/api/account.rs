@@ -149,7 +149,7 @@ pub(super) fn executions_of(
         instrument.is_none_or(|id| { execution.instrument } == id)
             && order.is_none_or(|id| { execution.order } == id)
     };
-    // Both sides of a trade can be this key's. They stand on one page.
+    // In a self-trade, both executions belong to this owner. Keep them on the same page.
     let is_same_trade = |a: &HistoricExecution, b: &HistoricExecution| { a.trade } == { b.trade };
     let page = || match cursor {
         Cursor::Before(before) => {
@@ -204,7 +204,8 @@ pub(super) async fn movements(
     movements_of(&app, Some(trader), owner, query.as_deref())
 }
 
-/// The page of a participant's movements that a query asks for. An operator gets those of all accounts.
+/// Serves a page of a participant's movements. For an operator, `trader` is `None` and all accounts are
+/// included.
 pub(crate) fn movements_of(
     app: &App,
     trader: Option<Trader>,
@@ -251,7 +252,8 @@ pub(crate) fn movements_of(
     })
 }
 
-/// A page of the movements in numbered accounts alone. The id of each is the number of the next record.
+/// A page of movements in the configured (numbered) accounts only. A movement's id is its record index plus
+/// one.
 fn numbered_movements(
     log: &LogView<AccountMovement>,
     cursor: Cursor,

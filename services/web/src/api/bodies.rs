@@ -1,4 +1,4 @@
-//! The bodies of requests are read within limits; long responses are compressed for clients that want that.
+//! Reads request bodies within size and time limits, and compresses large responses.
 
 use super::problem::{Code, Problem};
 use super::{guard, wallet};
@@ -18,13 +18,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// The longest request body in bytes. An order needs a hundredth of it, and a batch has twenty of them.
+/// The maximum size of a request body in bytes. An order needs about a hundredth of this, and a batch has at
+/// most twenty orders.
 pub(super) const MAX_BODY_LEN: usize = 16 << 10;
-/// The same for a bulk of the wallet: a kilobyte for each of its requests.
+/// The maximum body size of a wallet batch: about a kilobyte for each of its requests.
 const MAX_BULK_LEN: usize = 1 << 20;
-/// The time limit for a body, as for a head.
+/// The time limit for receiving a body. It matches the limit for the headers.
 const BODY_TIMEOUT: Duration = Duration::from_secs(15);
-/// Shorter responses fit in one packet anyway.
+/// The minimum size for compressing a response. Shorter ones fit in one packet anyway.
 const MIN_COMPRESSED_LEN: u64 = 1_400;
 
 /// Reads the whole body before the request is handled.
@@ -33,7 +34,8 @@ pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Ne
     if body.is_end_stream() {
         return next.run(Request::from_parts(parts, body)).await;
     }
-    // Clients without a key must not make the node hold so much.
+    // Grant the larger limit only to authenticated clients, so that anonymous ones cannot make the node
+    // buffer that much.
     let has_key =
         || guard::token(&parts.headers).is_some_and(|token| super::Trader::authenticate(&app, token).is_ok());
     let is_bulk = [wallet::bulk::PATH, wallet::links::STEPS_PATH].contains(&parts.uri.path());
@@ -44,7 +46,7 @@ pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Ne
             let detail = "a batch needs a valid token: Authorization: Bearer TOKEN";
             Problem::new(StatusCode::UNAUTHORIZED, Code::Unauthorized, detail).of("Authorization")
         }
-        // If the client is gone, it does not matter what the answer is.
+        // Either the body is too large, or the client has disconnected and will not see the response anyway.
         Ok(Err(_)) => {
             let detail = format!("the body must have {limit} bytes at most");
             Problem::new(StatusCode::PAYLOAD_TOO_LARGE, Code::BodyTooLarge, detail)
@@ -55,12 +57,12 @@ pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Ne
         }
     };
     let mut response = problem.into_response();
-    // What is left of the body would be taken for the next request.
+    // Close the connection, or the unread rest of the body would be parsed as the next request.
     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     response
 }
 
-/// Compresses long texts.
+/// Compresses a large text or JSON response, if the client accepts gzip (`is_wanted`).
 pub(super) async fn compress(response: Response, is_wanted: bool) -> Response {
     let kind = response.headers().get(CONTENT_TYPE).map_or(&b""[..], HeaderValue::as_bytes);
     let is_text = kind.starts_with(b"text/") || kind.starts_with(b"application/json");
@@ -83,7 +85,7 @@ pub(super) async fn compress(response: Response, is_wanted: bool) -> Response {
     }
 }
 
-/// Whether a client understands gzip (RFC 9110): it names it, or everything, with another weight than 0.
+/// Whether `Accept-Encoding` lists `gzip` or `*` with a non-zero weight (RFC 9110).
 pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
     accepted.flat_map(|value| value.split(',')).any(|coding| {
@@ -93,7 +95,7 @@ pub(super) fn accepts_gzip(headers: &HeaderMap) -> bool {
     })
 }
 
-/// Compresses a text, quickly rather than well.
+/// Compresses with gzip, favouring speed over size.
 pub(super) fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::with_capacity(bytes.len() / 4), Compression::fast());
     let written = encoder.write_all(bytes).and_then(|()| encoder.finish());

@@ -1,15 +1,15 @@
-//! Tables for spreadsheets (RFC 4180). A cell whose text would be taken for a formula begins with an apostrophe, so it
-//! stays a text.
+//! CSV responses (RFC 4180). To prevent formula injection, a cell that a spreadsheet would evaluate is
+//! prefixed with an apostrophe.
 
 use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE, HeaderValue};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use serde_json::Value;
 
-/// Writes one row for each record, with the names of its fields above. All records have the same fields.
+/// Writes a header row and one row per record. All records must have the same fields.
 ///
-/// A table that is cut off has the cursor of the `next` one in a header, and says so in its name. A line in the table would be taken for a
-/// record.
+/// If more pages follow, the `next` cursor goes in a response header and the file name ends in `-incomplete`.
+/// A notice in the CSV itself would be mistaken for a record.
 pub(super) fn response<T: Serialize>(
     name: &'static str,
     columns: &[&str],

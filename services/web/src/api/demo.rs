@@ -28,7 +28,8 @@ const KILL_TARGETS: [(&str, KillTarget); 2] =
     [("hotEngine", KillTarget::HotEngine), ("sequencer", KillTarget::Sequencer)];
 
 impl KillTarget {
-    /// The rank of a node that fits, or `None`. If several fit, the highest rank counts.
+    /// The node's term or epoch if it claims the target role. If several nodes claim the role, the highest
+    /// value wins.
     fn rank(self, status: &Status) -> Option<u32> {
         match (self, &status.detail) {
             (Self::HotEngine, Detail::Engine { mode: EngineMode::Hot, term, .. }) => Some(term.0),
@@ -44,11 +45,12 @@ pub(super) async fn kill(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    // A page of another site can send a form here, but no JSON.
+    // Require JSON to prevent CSRF: another site's page can post a form here, but not JSON.
     let is_json = headers
         .get(header::CONTENT_TYPE)
         .is_some_and(|kind| kind.as_bytes().starts_with(b"application/json"));
-    // `network.listen` opens the page to other hosts, and must not open this.
+    // Require a loopback peer. `network.listen` can expose the page to other hosts, but must not expose this
+    // endpoint.
     if !app.settings().demo || !is_json || !peer.address.is_loopback() {
         return Err(Problem::not_found(Code::NotFound, "this is only available in a demo cluster"));
     }
@@ -64,7 +66,7 @@ pub(super) async fn kill(
         || Problem::new(StatusCode::CONFLICT, Code::NothingToDo, "no node has this role at the moment");
     let (_, status) = found.ok_or_else(none)?;
     let node = app.configuration.node_by_id(status.node);
-    // With the others of its process, if it shares one.
+    // This kills the whole process, including any other nodes that share it.
     let name = node.map_or("", |node| app.configuration.process_name(node));
     let pid = i32::try_from(system_process(status.process)).ok().and_then(Pid::from_raw);
     let pid = pid.filter(|pid| is_node(*pid, name));
@@ -80,7 +82,7 @@ pub(super) async fn kill(
     Ok(super::json(&json!({ "killed": name })))
 }
 
-/// Whether this process was started as that node or process: numbers of processes are used again.
+/// Whether the process was started with `--node NAME`. This guards against a reused PID.
 fn is_node(pid: Pid, name: &str) -> bool {
     let line = std::fs::read(format!("/proc/{}/cmdline", pid.as_raw_nonzero())).unwrap_or_default();
     let words: Vec<_> = line.split(|byte| *byte == 0).collect();

@@ -49,7 +49,7 @@ impl Modify for Key {
     }
 }
 
-/// A new order needs one of these two fields, which the derived schema cannot say.
+/// Adds the rule that a new order needs `quantity` or `amount`, which the derived schema cannot express.
 struct QuantityOrAmount;
 
 impl Modify for QuantityOrAmount {
@@ -70,7 +70,7 @@ pub fn openapi() -> OpenApi {
     Description::openapi()
 }
 
-/// The document as a text, plain and compressed. It is written once.
+/// The serialized OpenAPI document, plain and gzipped.
 static TEXTS: LazyLock<[Vec<u8>; 2]> = LazyLock::new(|| {
     let plain = serde_json::to_vec(&openapi()).expect("texts, numbers and lists of them");
     let compressed = bodies::gzip(&plain);

@@ -1,4 +1,5 @@
-//! The fields of new and changed orders.
+//! Parses new orders and order changes into the engine's terms, and compares a retry with the original
+//! request. Only the shape of a request is validated here; the engine enforces the trading rules.
 
 use super::fields::{Fields, Time};
 use super::problem::{Code, Problem};
@@ -30,7 +31,8 @@ pub(crate) struct NewOrder {
     /// How much. An order has this or `amount`.
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$", example = "10")]
     quantity: Option<String>,
-    /// For how much money, without the fee: the order gets the largest quantity in whole lots that this pays for.
+    /// For how much money, without the fee: the order gets the largest quantity in whole lots that this pays
+    /// for.
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
     amount: Option<String>,
     /// How long it stays; `day` if it is left out, and `immediateOrCancel` for market orders.
@@ -40,7 +42,8 @@ pub(crate) struct NewOrder {
     expire_time: Option<u64>,
     /// Reject it rather than have it match on entry.
     post_only: Option<bool>,
-    /// What happens if it would match another order of its participant; the participant's default if it is left out.
+    /// What happens if it would match another order of its participant; the participant's default if it is
+    /// left out.
     self_trade_prevention: Option<SelfTradePrevention>,
     /// Show only so much of it at a time.
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
@@ -90,7 +93,8 @@ pub(crate) struct Change {
     quantity: Option<String>,
 }
 
-/// Reads the key of a request: the header, or the field `clientOrderId`.
+/// Reads an order's idempotency key from the header or from `clientOrderId`. If both are given, they must
+/// match.
 pub(super) fn read_key(
     header: Option<IdempotencyKey>,
     fields: &mut Fields,
@@ -107,7 +111,7 @@ pub(super) fn read_key(
     }
 }
 
-/// Reads the account that a new order names, which must be one of this participant.
+/// Resolves the account named in a new order, which must belong to `owner`.
 pub(super) fn read_account(
     state: &ExchangeState,
     owner: ParticipantId,
@@ -122,15 +126,16 @@ pub(super) fn read_account(
 /// A new order as it was requested.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestedOrder {
-    /// The quantity is 0 in an order by amount: the engine computes it.
+    /// The quantity is 0 if the order is sized by `amount`; the engine then computes it.
     pub(super) terms: Terms,
     pub(super) amount: Option<Money>,
-    /// Whether the self-trade prevention is the participant's default, which may change.
+    /// Whether self-trade prevention came from the participant's default. The default may change between
+    /// retries, so it is then ignored when comparing them.
     has_default_self_trade: bool,
 }
 
 impl RequestedOrder {
-    /// Whether it repeats the request that has placed this order.
+    /// Whether this request is a retry of the one that placed an order with these terms and this amount.
     pub(super) fn repeats(&self, placed: &Terms, amount: Option<Money>) -> bool {
         let qty = if amount.is_some() { Qty(0) } else { placed.qty };
         let self_trade = if self.has_default_self_trade { self.terms.self_trade } else { placed.self_trade };
@@ -209,7 +214,8 @@ pub(super) fn read(
 fn read_expiry(fields: &mut Fields, time_in_force: TimeInForce) -> Result<Nanos, Problem> {
     const NAME: &str = "expireTime";
     match (fields.time(NAME)?, time_in_force == TimeInForce::GoodTillDate) {
-        // FIX carries milliseconds, and a repeated request must equal what the exchange has taken.
+        // Truncate to milliseconds, the precision of FIX, so that a retry compares equal to the order that
+        // the engine accepted.
         (Some(time), true) => Ok(Nanos(time.0 - time.0 % Nanos::MILLI.0)),
         (None, false) => Ok(Nanos(0)),
         (None, true) => {
@@ -221,7 +227,7 @@ fn read_expiry(fields: &mut Fields, time_in_force: TimeInForce) -> Result<Nanos,
     }
 }
 
-/// What a request changes of an order.
+/// The order fields that a replace request changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Changes {
     price: Option<Price>,

@@ -15,8 +15,8 @@ use utoipa::openapi::schema::{AnyOfBuilder, KnownFormat, ObjectBuilder, Schema, 
 use utoipa::{PartialSchema, ToSchema};
 use wire::{Money, Nanos, Price, Qty};
 
-/// Plausible times in milliseconds since the Unix epoch: from 1973 to 5138. Present times in seconds are below,
-/// those in microseconds above.
+/// Plausible times in Unix milliseconds: the years 1973 to 5138. This catches wrong units, since a current
+/// time in seconds is below the range, and one in microseconds is above it.
 const MILLIS: Range<u64> = 100_000_000_000..100_000_000_000_000;
 
 /// A point in time: milliseconds since the Unix epoch, or an ISO 8601 string.
@@ -58,34 +58,34 @@ impl Fields {
         match serde_json::from_slice(body) {
             Ok(Node::Object(fields)) => Ok(Self(fields)),
             Ok(_) => Err(wrong(Code::MalformedRequest, "it is another value".to_owned())),
-            // Nothing else is wrong with well-formed JSON.
+            // A duplicate field is the only data error that well-formed JSON can cause here.
             Err(error) if error.is_data() => Err(wrong(Code::RepeatedField, error.to_string())),
             Err(error) => Err(wrong(Code::MalformedRequest, error.to_string())),
         }
     }
 
-    /// Whether a field is there.
+    /// Whether a field is present and not null.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|value| !matches!(value, Node::Null))
     }
 
-    /// A field that is a string, which stays unread.
+    /// Returns a string field without consuming it.
     pub(crate) fn peek_text(&self, name: &str) -> Option<&str> {
         self.0.get(name)?.as_str()
     }
 
-    /// A string in a field that is an object. It is not removed.
+    /// Returns the string at `object.name` without consuming it.
     pub(crate) fn peek(&self, object: &str, name: &str) -> Option<&str> {
         let Node::Object(object) = self.0.get(object)? else { return None };
         object.get(name)?.as_str()
     }
 
-    /// An optional text.
+    /// Reads an optional string.
     pub(crate) fn text(&mut self, name: &'static str) -> Result<Option<String>, Problem> {
         Ok(self.short_text(name)?.map(String::from))
     }
 
-    /// The same without an allocation if it is short.
+    /// Reads an optional string, without allocating if it is short.
     pub(crate) fn short_text(&mut self, name: &'static str) -> Result<Option<SmolStr>, Problem> {
         match self.0.remove(name) {
             None | Some(Node::Null) => Ok(None),
@@ -139,7 +139,7 @@ impl Fields {
         serde_json::from_value(self.0.remove(name).unwrap_or_default().into()).map_err(wrong)
     }
 
-    /// Adds a value from the path, which the body must not have.
+    /// Adds a path parameter as a field. Fails if the body has a field of the same name.
     pub(crate) fn with(self, name: &'static str, value: String) -> Result<Self, Problem> {
         let unknown =
             |_| Problem::field(name, format!("{name:?} is not known here")).coded(Code::UnknownField);
@@ -148,7 +148,7 @@ impl Fields {
         Ok(Self(fields.object))
     }
 
-    /// A list of objects of this length.
+    /// Reads a required list of objects, whose length must be within `lengths`.
     pub(crate) fn objects(
         &mut self,
         name: &'static str,
@@ -164,7 +164,7 @@ impl Fields {
         items.into_iter().map(object).collect()
     }
 
-    /// An optional whole number in a range, as a number or as digits.
+    /// Reads an optional integer within `range`, given as a JSON number or a string of digits.
     pub(crate) fn number(
         &mut self,
         name: &'static str,
@@ -185,7 +185,7 @@ impl Fields {
         }
     }
 
-    /// The period from `startTime` up to and without `endTime`. Without them it has no end.
+    /// Reads the half-open period from `startTime` to `endTime`. A missing bound leaves that side unlimited.
     pub(crate) fn period(&mut self) -> Result<Range<Nanos>, Problem> {
         let start = self.time("startTime")?.unwrap_or(Nanos(0));
         let end = self.time("endTime")?.unwrap_or(Nanos(u64::MAX));
@@ -233,7 +233,7 @@ impl Fields {
             .transpose()
     }
 
-    /// An optional value by its name.
+    /// Reads an optional enum value, looking up its name in `words`.
     pub(crate) fn word<T: Copy>(
         &mut self,
         name: &'static str,
@@ -332,15 +332,15 @@ pub(crate) fn whole(digits: &str) -> Option<u64> {
     if digits.bytes().all(|b| b.is_ascii_digit()) { digits.parse().ok() } else { None }
 }
 
-/// A JSON number without a fraction, however it is written: `5.0` is 5. One that is too large counts as the largest.
+/// Converts a JSON number with an integer value, such as `5` or `5.0`. Saturates at `u64::MAX`.
 fn whole_number(number: &Number) -> Option<u64> {
     let written_otherwise = || number.as_f64().filter(|value| *value >= 0.0 && value.fract() == 0.0);
     number.as_u64().or_else(|| Some(format!("{:.0}", written_otherwise()?.abs()).parse().unwrap_or(u64::MAX)))
 }
 
-/// Nanoseconds since the Unix epoch, from a time with its offset, or from a day in UTC.
+/// Parses an ISO 8601 timestamp with an offset, or a date in UTC, into Unix nanoseconds.
 fn parse_iso(text: &str) -> Option<i128> {
-    // In an address an unescaped plus is a blank.
+    // An unescaped `+` in a URL is decoded as a space, so restore the sign of the UTC offset.
     let offset = text.len().checked_sub("+00:00".len())?;
     let text = match text.as_bytes().get(offset) {
         Some(b' ') if text.is_char_boundary(offset) => format!("{}+{}", &text[..offset], &text[offset + 1..]),

@@ -1,6 +1,7 @@
-//! Deposits by card and withdrawals to a bank, for the account with which a key's owner trades.
+//! Card deposits and bank withdrawals for the default trading account of an API key's owner.
 //!
-//! The payment service does both and keeps their state. This node only says whose account it is, and keeps the ids of participants apart.
+//! The payment service executes both and stores their state. This node only supplies the caller's account,
+//! and prefixes ids so that those of different participants cannot collide.
 
 use super::fields::Fields;
 use super::{Code, Problem, Trader, json};
@@ -20,7 +21,8 @@ use utoipa::{IntoResponses, ToSchema};
 use wire::terms::{Trading, Verification};
 use wire::{Nanos, ParticipantId};
 
-/// With the prefix of a participant it stays within the 64 characters of the service's ids.
+/// The maximum length of a customer's payment id. With its prefix, it fits the payment service's limit of 64
+/// characters.
 const MAX_ID_LEN: usize = 40;
 
 /// The client of the payment service.
@@ -46,7 +48,7 @@ impl Payments {
         Ok(Self { client, url: url.clone(), authorization: format!("Bearer {}", token.trim()) })
     }
 
-    /// Sends a POST with a body, or else a GET.
+    /// Calls the payment service: with POST if there is a body, otherwise with GET.
     async fn call(&self, path: &str, body: Option<Value>) -> Result<Value, Problem> {
         let headers = [("authorization", self.authorization.as_str()), ("content-type", "application/json")];
         let (method, url) = (if body.is_some() { "POST" } else { "GET" }, format!("{}/v1/{path}", self.url));
@@ -91,7 +93,8 @@ impl<'a> Customer<'a> {
         Ok(Self { payments, participant, account: state.wallet.name(account) })
     }
 
-    /// One that may move money. The engine cannot check that, since the service acts under its own name.
+    /// The key's owner, provided that it is verified and not stopped. The engine cannot check this, because
+    /// the payment service moves the money under its own identity.
     fn in_good_standing(app: &'a App, trader: Trader) -> Result<Self, Problem> {
         let customer = Self::of(app, trader)?;
         let standing = app
@@ -110,7 +113,8 @@ impl<'a> Customer<'a> {
         Err(Problem::new(StatusCode::FORBIDDEN, code, detail))
     }
 
-    /// The service's id for one of the customer's.
+    /// Validates a customer's payment id, and prefixes it with the kind and the participant to form the
+    /// payment service's id.
     fn id(&self, kind: &str, id: &str) -> Result<String, Problem> {
         let is_valid = (1..=MAX_ID_LEN).contains(&id.len())
             && id.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_.:".contains(&b));
@@ -184,7 +188,8 @@ pub(crate) struct Onboarding {
 pub(crate) struct Payment {
     /// Your id of it.
     id: String,
-    /// Of a deposit: open, paid, failed. Of a withdrawal: requested, pending, paid, refused, failed, returned.
+    /// Of a deposit: open, paid, failed. Of a withdrawal: requested, pending, paid, refused, failed,
+    /// returned.
     status: String,
     /// How much.
     amount: String,
@@ -213,7 +218,8 @@ impl Payment {
         })
     }
 
-    /// It counts as paid once the account has the money.
+    /// Converts a checkout into a deposit response. A deposit is `paid` only once the account has been
+    /// credited.
     fn of_checkout(id: String, checkout: &Value) -> Response {
         let order = &checkout["payment_orders"][0];
         let status = match order["payment_order_status"].as_str() {

@@ -1,6 +1,7 @@
-//! Checks for requests: the rate limit of the key or else of the address, the origin of the page, and whether the exchange's
-//! state is current.
-//! It also authenticates owners of API keys.
+//! Admission checks that run before a request handler: API key authentication and scopes, rate limits, CORS,
+//! and whether this node's state is current. A request that fails here never reaches a gateway.
+//!
+//! Requests with a valid key count against that key's rate limit, and all others against their IP address.
 
 use super::problem::{Code, Problem};
 use super::trading_day;
@@ -26,30 +27,32 @@ pub(crate) const SECURITY_HEADERS: [(HeaderName, &str); 3] = [
     (header::X_FRAME_OPTIONS, "DENY"),
 ];
 
-/// The quota of the client. Unused requests of a second do not add up.
+/// The headers that report a client's rate limit. Unused allowance does not accumulate beyond one second's
+/// worth.
 const QUOTA_HEADERS: [HeaderName; 3] = [
     HeaderName::from_static("ratelimit-limit"),
     HeaderName::from_static("ratelimit-remaining"),
     HeaderName::from_static("ratelimit-reset"),
 ];
 
-/// What was decided about a request before it is handled.
+/// The result of the checks that run before a request's handler.
 pub(super) struct Admission {
-    /// The response, if the request is not handled.
+    /// The response to send instead of running the handler.
     pub(super) refusal: Option<Box<Response>>,
     arrived: Nanos,
     client: Option<Client>,
-    /// The origin of the page that sent it, if that may read the response.
+    /// The request's origin, if CORS allows it to read the response.
     origin: Option<HeaderValue>,
 }
 
 impl Admission {
-    /// Counts a request, and adds its [`Client`] to it.
+    /// Charges a request to the rate limit, and stores its [`Client`] in the request's extensions.
     pub(super) fn of(app: &App, request: &mut Request) -> Self {
         let (arrived, peer) = (app.clock.now(), request.extensions().get::<Peer>());
         let trader = token(request.headers()).and_then(|token| Trader::authenticate(app, token).ok());
         let client = trader.map(Trader::client).or(peer.map(|peer| Client::Address(peer.network)));
-        // The server has closed the connections of blocked addresses, but not those of a proxy.
+        // The server already drops direct connections from blocked addresses. This catches their requests
+        // that arrive through a proxy.
         let allowed = match client {
             _ if peer.is_some_and(|peer| app.settings().blocked.contains(&peer.address)) => {
                 Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, "this address is blocked"))
@@ -83,7 +86,8 @@ impl Admission {
             headers.insert(name, HeaderValue::from_static(value));
         }
         if let Some(client) = self.client {
-            // So the quota includes this request, however long its answer has taken.
+            // Report the quota as of the request's arrival, so that it includes this request however long the
+            // response took.
             let Quota { limit, remaining, reset } = app.requests.quota(self.arrived, client);
             for (name, value) in QUOTA_HEADERS.into_iter().zip([limit, remaining, reset]) {
                 headers.insert(name, value.into());
@@ -96,8 +100,8 @@ impl Admission {
     }
 }
 
-/// Fails while the exchange's state is outdated, since clients would take it for the present one. Reads also wait for the events of what
-/// was answered before.
+/// Fails while this node's state is stale, since clients would mistake it for the current one. A read also
+/// waits until the state reflects all earlier responses (read your writes).
 pub(super) async fn check_current(app: &App, is_read: bool) -> Result<(), Problem> {
     let now = app.clock.now();
     if app.progress.is_current(now) && (!is_read || AnsweredOrders::arrived(app).await) {
@@ -110,7 +114,7 @@ pub(super) async fn check_current(app: &App, is_read: bool) -> Result<(), Proble
     ))
 }
 
-/// The same as a layer.
+/// Middleware that rejects requests while this node's state is stale.
 pub(crate) async fn require_current(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     match check_current(&app, request.method() == Method::GET).await {
         Ok(()) => next.run(request).await,
@@ -129,7 +133,7 @@ pub(super) fn too_many(detail: String, wait: Nanos) -> Problem {
     Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::TooManyRequests, detail).later(wait)
 }
 
-/// Lets pages of this origin read the response.
+/// Adds the CORS headers that let this origin read the response.
 fn share(headers: &mut HeaderMap, origin: HeaderValue) {
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     headers.append(header::VARY, HeaderValue::from_static("origin"));
@@ -153,7 +157,7 @@ fn share(headers: &mut HeaderMap, origin: HeaderValue) {
 /// A client with a valid token that is within its rate limit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trader {
-    /// The number of its key in the log, or this node's session for a key in its file.
+    /// The API key's id in the log, or, for a key from the key file, this node's session for it.
     pub(crate) session: SessionId,
     pub(crate) token: TokenHash,
     pub(crate) scopes: Scopes,
@@ -174,7 +178,7 @@ impl Trader {
         trader.require(needed).map(|()| trader)
     }
 
-    /// Checks a token. The caller counts the request.
+    /// Authenticates a token without charging the rate limit, which is left to the caller.
     pub(crate) fn authenticate(app: &App, token: &str) -> Result<Self, Problem> {
         let token = TokenHash::of_token(token.as_bytes());
         if let Some(key) = app.keys.find(token) {
@@ -192,12 +196,13 @@ impl Trader {
         Self { session, token, scopes: Scopes(0), customer, first_attempt: None }.renewed(app)
     }
 
-    /// Whose rates its requests count against.
+    /// The identity under which this trader is rate-limited.
     pub(crate) const fn client(self) -> Client {
         Client::Key(self.session, self.customer)
     }
 
-    /// Checks that the key is still valid, for a connection that has shown its token earlier.
+    /// Checks that the key has not been revoked or expired since the connection authenticated, and refreshes
+    /// its scopes.
     pub(crate) fn renewed(self, app: &App) -> Result<Self, Problem> {
         match app.state().keyring.key(self.session) {
             None => Ok(self),
@@ -218,16 +223,16 @@ impl Trader {
         Err(Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail).of("Authorization"))
     }
 
-    /// A request has no token, which belongs into this header or field.
+    /// The error for a request without a token. `field` is the header or field that should have held it.
     pub(crate) fn missing_token(field: &'static str) -> Problem {
         let detail = "send your token in the header Authorization: Bearer TOKEN, or `token` over a WebSocket";
         Problem::new(StatusCode::UNAUTHORIZED, Code::Unauthorized, detail).of(field)
     }
 
-    /// Counts this number of requests.
+    /// Charges this many requests to the trader's rate limit.
     ///
     /// # Errors
-    /// They exceed the limit.
+    /// The limit would be exceeded.
     pub(crate) fn count(self, app: &App, requests: u32) -> Result<(), Problem> {
         count(app, self.client(), requests)
     }
@@ -243,7 +248,8 @@ impl FromRequestParts<Arc<App>> for Trader {
             None if parts.uri.path() == "/v1/funding/deposits" => Scopes::TRANSFER,
             None if parts.uri.path().starts_with("/v1/funding") => Scopes::WITHDRAW,
             None => Scopes::TRADE,
-            // The engine knows which scope each operation needs, and who owns the account that receives.
+            // This is only a coarse check for wallet writes. The engine checks the exact scope, which depends
+            // on the operation and on who owns the credit account.
             Some(_) => Scopes::TRANSFER,
         };
         let token = token(&parts.headers).ok_or_else(|| Self::missing_token("Authorization"))?;

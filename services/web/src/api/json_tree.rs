@@ -1,5 +1,5 @@
-//! A request as a tree of JSON values. A bulk has thousands of objects and strings, so an object is one list, and short strings need no
-//! memory of their own.
+//! A JSON tree for request bodies that minimizes allocations. A batch has thousands of objects and strings,
+//! so each object is a single vector and short strings are stored inline.
 
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Number, Value};
@@ -7,12 +7,12 @@ use smol_str::SmolStr;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// Most objects have one field, or up to so many.
+/// The capacity reserved when an object gets its second field. Most objects have no more fields than this.
 const USUAL_FIELDS: usize = 8;
-/// Up to so many fields are searched one by one for a repeated name.
+/// Below this many fields, duplicate names are found by a linear search. Larger objects use a set.
 const FEW_FIELDS: usize = 32;
 
-/// A JSON value whose objects have each field once.
+/// A JSON value whose objects have no duplicate fields.
 #[derive(Clone, Debug, Default)]
 pub(super) enum Node {
     #[default]
@@ -24,7 +24,7 @@ pub(super) enum Node {
     Object(Object),
 }
 
-/// Fields in any order.
+/// The fields of a JSON object, in no particular order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Object(Vec<(SmolStr, Node)>);
 
@@ -38,7 +38,7 @@ impl Object {
         Some(self.0.swap_remove(at).1)
     }
 
-    /// The first name in the order of the alphabet.
+    /// The alphabetically first field name.
     pub(super) fn first_name(&self) -> Option<&str> {
         self.0.iter().map(|(name, _)| name.as_str()).min()
     }
@@ -48,17 +48,17 @@ impl Object {
 #[derive(Default)]
 pub(super) struct ObjectBuilder {
     pub(super) object: Object,
-    /// The names of a large object.
+    /// The field names, indexed for duplicate detection once the object reaches `FEW_FIELDS`.
     names: BTreeSet<SmolStr>,
 }
 
 impl ObjectBuilder {
-    /// Continues this object.
+    /// Creates a builder that adds to an existing object.
     pub(super) fn of(object: Object) -> Self {
         Self { object, names: BTreeSet::new() }
     }
 
-    /// Adds a field. The error says that its name is repeated.
+    /// Adds a field, or returns an error message if the name is a duplicate.
     pub(super) fn add(&mut self, name: SmolStr, value: Node) -> Result<(), String> {
         let fields = &self.object.0;
         let is_repeated = if fields.len() < FEW_FIELDS {
@@ -80,7 +80,7 @@ impl ObjectBuilder {
     }
 }
 
-/// The beginning of a text from a client, for error messages.
+/// Truncates a client's string for use in an error message.
 pub(super) fn shorten(text: &str) -> String {
     text.chars().take(64).collect()
 }

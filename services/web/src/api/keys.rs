@@ -1,4 +1,4 @@
-//! The API keys of a key's participant.
+//! Endpoints with which a participant lists, creates and revokes its own API keys.
 
 use super::fields::{Fields, Time, whole};
 use super::guard::Trader;
@@ -78,7 +78,7 @@ pub(crate) struct NewKey {
     expire_time: Option<u64>,
 }
 
-/// A token, or the password of a session.
+/// Generates a random 256-bit secret, for use as an API token or a session password.
 pub(crate) fn new_token() -> String {
     format!("{:032x}{:032x}", rand::random::<u128>(), rand::random::<u128>())
 }
@@ -96,7 +96,7 @@ pub(crate) fn scopes(names: &[String]) -> Result<Scopes, Problem> {
         |name: &String| Scopes::NAMED.into_iter().find(|(known, _)| known == name).map(|(_, scope)| scope);
     let all = names.iter().try_fold(Scopes(0), |all, name| Some(all.with(scope(name)?)));
     let all = all.filter(|all| *all != Scopes(0)).ok_or_else(wrong)?;
-    // Alone it would allow nothing.
+    // `withdraw` allows nothing without `transfer`, so it implies that scope.
     Ok(if all.includes(Scopes::WITHDRAW) { all.with(Scopes::TRANSFER) } else { all })
 }
 
@@ -183,7 +183,8 @@ pub(super) async fn revoke(
     Ok(super::json(&find(&app, |_| Some(key))?))
 }
 
-/// Returns once this node has the events. `invalid` is the answer if the engine finds a value out of range.
+/// Executes a key operation, and waits for its events to reach this node. Returns `invalid` if the engine
+/// rejects a value as out of range.
 async fn execute(
     app: &App,
     trader: Trader,

@@ -22,7 +22,7 @@ use std::time::Duration;
 use utoipa::ToSchema;
 use wire::{InstrumentId, Nanos};
 
-/// How often, and after which pause, a book is read again while a command is incomplete.
+/// How many times a book read is attempted while a command has been only partly applied to the book.
 const MAX_POLLS: u32 = 20;
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
 /// The most levels of each side in a response, and the default.
@@ -241,7 +241,7 @@ pub(super) async fn trades(
         }
         (state.history.log::<HistoricTrade>(LogKey::Trades(terms.instrument)), decimals)
     };
-    // Not all of them are in memory.
+    // The recent trades in memory cannot serve this page, so read the history log.
     let page = || match cursor {
         Cursor::Before(before) => {
             let below = log.partition_point(&|it| { it.trade }.0 >= before || { it.at } >= period.end)?;
@@ -303,7 +303,7 @@ pub(super) async fn candles(
     Ok(public(&Candles { candles }, CACHE_ONE_SECOND))
 }
 
-/// The candles that recorded ones make up after busts and corrections.
+/// Applies busts and corrections to recorded candles, and aggregates them into `interval`.
 fn standing(
     app: &App,
     instrument: InstrumentId,
@@ -322,7 +322,7 @@ fn last_candles(
     limit: usize,
 ) -> io::Result<Vec<Candle>> {
     let (resolution, parts) = interval.parts();
-    // One more, so that the first candle is complete.
+    // Read parts for one extra candle, so that the oldest returned candle is complete.
     let wanted = (limit + 1) * parts + app.state().amendments.empty_candles(instrument, resolution);
     let (mut found, log) = {
         let state = app.state();
@@ -334,8 +334,8 @@ fn last_candles(
     if found.len() < wanted && found.last().is_none_or(|oldest| oldest.begin > period.start) {
         let below = log.partition_point(&|candle| candle.begin >= period.end)?;
         let older = log.page(below, wanted - found.len(), period.start, &|_| true, &|_, _| false)?;
-        // Candles have no cursor. A chart that names no start gets those that are retained, and the error only
-        // when it asks for the time before them.
+        // Candles have no cursor that could signal a truncated result. A query without `startTime` gets the
+        // retained candles, but one that reaches back before them must fail.
         let needs_all = period.start != Nanos(0) || log.missing_until().is_some();
         if older.next.is_some() && needs_all && found.len() + older.records.len() < wanted {
             return Err(log.error_before_begin());
@@ -356,7 +356,8 @@ fn first_candles(
     limit: usize,
 ) -> io::Result<Vec<Candle>> {
     let (resolution, parts) = interval.parts();
-    // One more, since the first parts may belong to a candle that begins before the period.
+    // Read parts for one extra candle, since the first parts may belong to a candle that starts before the
+    // period.
     let wanted = (limit + 1) * parts + app.state().amendments.empty_candles(instrument, resolution);
     let (recent, log) = {
         let state = app.state();

@@ -1,4 +1,8 @@
-//! The HTTP routes: a public router, and one for owners of API keys that includes the public one.
+//! The HTTP routes: a public router for market data and the page, and a private router that adds the
+//! endpoints for API keys.
+//!
+//! Every request passes the admission checks in `guard`. Reads then move to a separate thread (`reads`), so
+//! that they do not delay writes. Orders continue in `trading`, and transfers in `wallet`.
 
 pub(crate) mod account;
 pub(crate) mod bodies;
@@ -54,9 +58,9 @@ use wire::InstrumentId;
 
 /// The longest message of a WebSocket client, and the size of its read buffer, in bytes.
 pub(crate) const MAX_MESSAGE_LEN: usize = 2 << 10;
-/// Longer messages are not even read to their end.
+/// The hard limit for an incoming WebSocket message. Reading is aborted beyond this size.
 const MAX_READ_LEN: usize = 16 << 10;
-/// The bytes that may wait for a slow WebSocket client. Beyond that it is disconnected.
+/// The most bytes buffered for a slow WebSocket client before it is disconnected.
 const MAX_UNSENT_LEN: usize = 1 << 20;
 
 const STREAM_PATH: &str = "/v1/stream";
@@ -122,7 +126,7 @@ pub(crate) fn private(app: &Arc<App>) -> Router {
     finish(market_data().merge(trading), app)
 }
 
-/// The routes that need the exchange's present state.
+/// The public routes that require this node's state to be current.
 fn market_data() -> Router<Arc<App>> {
     Router::new()
         .route("/v1/marketdata/instruments", get(market::instruments))
@@ -132,7 +136,7 @@ fn market_data() -> Router<Arc<App>> {
         .route("/v1/marketdata/ticker", get(market::tickers))
 }
 
-/// The routes that work in any state. Channels check the state themselves.
+/// The routes that work even while this node's state is stale. WebSocket channels check for that themselves.
 fn others(app: &Arc<App>) -> Router<Arc<App>> {
     Router::new()
         .route("/v1/openapi.json", get(description::show))
@@ -157,7 +161,8 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
         .with_state(Arc::clone(app))
 }
 
-/// What every request passes. These are not layers of their own, since a layer allocates and copies the request several times.
+/// Middleware for every request: admission, body limits and compression. They share one layer, because each
+/// axum layer allocates and copies the request several times.
 async fn around_all(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
     let mut admission = guard::Admission::of(&app, &mut request);
     let response = match admission.refusal.take() {
@@ -175,7 +180,8 @@ async fn respond(app: Arc<App>, request: Request, next: Next) -> Response {
     bodies::compress(bodies::read(State(app), request, next).await, accepts_gzip).await
 }
 
-/// What the requests pass that need the exchange's state.
+/// Middleware for routes that use the exchange's state. Rejects requests while the state is stale, and
+/// rate-limits reads.
 async fn with_state(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     match guard::check_current(&app, request.method() == Method::GET).await {
         Ok(()) => reads::count(State(app), request, next).await,
@@ -197,7 +203,7 @@ async fn stream(
         .max_frame_size(MAX_READ_LEN)
         .on_upgrade(move |socket| async move {
             feed::serve_client(socket, peer.network, app).await;
-            // The connection is counted until here.
+            // Keep `peer` alive until here, so that the WebSocket counts towards the connection limits.
             drop(peer);
         })
 }
@@ -217,11 +223,12 @@ pub(crate) fn json(body: &impl Serialize) -> Response {
 pub(crate) enum Format {
     /// For programs.
     Json,
-    /// For spreadsheets. A page has up to 10,000 lines. If more follow, the header `Lockstep-Next` has its `next`.
+    /// For spreadsheets. A page has up to 10,000 lines. If more follow, the header `Lockstep-Next` has its
+    /// `next`.
     Csv,
 }
 
-/// How much of a list is sent, and in which form.
+/// The page size and output format of a list request.
 #[derive(Clone, Copy, Debug)]
 struct PageSize {
     format: Format,
@@ -229,7 +236,7 @@ struct PageSize {
 }
 
 impl PageSize {
-    /// The most records that can be asked for, and the defaults of a response and of a table.
+    /// The largest `limit` that a client may request. The defaults for JSON and CSV follow.
     const MAX: u64 = 1_000;
     const DEFAULT: u64 = 100;
     const DEFAULT_LINES: u64 = 10_000;
@@ -264,12 +271,13 @@ impl Cursor {
     }
 }
 
-/// Whether the parameter `include` asks for the changes of all kinds of accounts.
+/// Whether the query has `include=all`, which selects the entries of both configured and client-opened
+/// accounts.
 pub(crate) fn includes_all(fields: &mut Fields) -> Result<bool, Problem> {
     Ok(fields.word("include", &[("all", ())])?.is_some())
 }
 
-/// The files of the history cannot be read, or lack what is asked for.
+/// The response for a failed history read: 410 if retention has removed the data, otherwise 503.
 pub(crate) fn history_unavailable(error: &io::Error) -> Problem {
     if crate::history::RemovedHistory::is_cause_of(error) {
         return Problem::new(StatusCode::GONE, Code::HistoryRemoved, error.to_string());

@@ -1,5 +1,5 @@
-//! Pages of the orders of a key or a participant. The list has the finished orders by the time when they ended, then the open ones by their
-//! ids, and is read in either direction.
+//! Pagination over the orders of an API key or a participant. The list consists of the finished orders sorted
+//! by end time, followed by the open orders sorted by id. It can be read in either direction.
 
 use super::guard::Trader;
 use super::reads::charge_search;
@@ -14,7 +14,8 @@ use utoipa::ToSchema;
 use wire::event::OrderView;
 use wire::{InstrumentId, Nanos};
 
-/// Pages of finished orders begin at the number of their record, beyond all ids of orders.
+/// Added to a record index to form a cursor into the finished orders. It exceeds every order id, which is
+/// what cursors into the open orders are.
 const FINISHED: u64 = 1 << 62;
 
 /// Which orders are listed.
@@ -34,12 +35,12 @@ pub(super) const FILTERS: [(&str, OrderFilter); 3] =
 
 /// The orders that a client asks for.
 pub(super) struct OrderQuery {
-    /// Who pays for the search.
+    /// The trader whose rate limit is charged for the search, or `None` for an operator.
     pub(super) trader: Option<Trader>,
     pub(super) owner: Owner,
     pub(super) filter: OrderFilter,
     pub(super) instrument: Option<InstrumentId>,
-    /// When they were placed.
+    /// Selects orders by the time at which they were placed.
     pub(super) period: Range<Nanos>,
     pub(super) limit: usize,
 }
@@ -105,7 +106,8 @@ impl OrderQuery {
         Ok((orders, next))
     }
 
-    /// The first of these open orders that are asked for. `limit` is at least 1.
+    /// The first `limit` open orders that match the query, and a cursor if more follow. `limit` must be at
+    /// least 1.
     fn open<'a>(
         &self,
         orders: impl Iterator<Item = &'a TrackedOrder>,

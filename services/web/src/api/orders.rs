@@ -1,4 +1,7 @@
-//! Enters, shows, changes and cancels the orders of an API key's owner.
+//! The HTTP handlers and OpenAPI descriptions for placing, querying, replacing and cancelling orders.
+//!
+//! The handlers only parse requests and format responses. Execution and idempotency are in `trading`, which
+//! batches and WebSockets share.
 
 use super::entry;
 use super::fields::{Fields, Time};
@@ -22,7 +25,7 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
-/// The requests of a batch.
+/// The allowed number of requests in a batch.
 const BATCH: RangeInclusive<usize> = 1..=20;
 
 /// Orders.
@@ -56,7 +59,8 @@ pub(crate) struct CancelledAll {
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CancelAllAfter {
-    /// Milliseconds until all open orders are cancelled, unless this request comes again. 0 turns the switch off.
+    /// Milliseconds until all open orders are cancelled, unless this request comes again. 0 turns the switch
+    /// off.
     #[schema(maximum = 86_400_000)]
     timeout: u64,
 }
@@ -186,7 +190,7 @@ impl From<Answered> for BatchResult {
     }
 }
 
-/// The HTTP response of an answer.
+/// Converts the result of a trading request into an HTTP response.
 fn respond(answered: Answered) -> Result<Response, Problem> {
     let (status, answer) = answered?;
     let response = match answer {
@@ -566,10 +570,12 @@ pub(super) async fn batch(
     let mut fields = Fields::of_body(&body)?;
     let requests = fields.objects("requests", &BATCH)?;
     fields.finish()?;
-    // One was counted with the batch itself. One that is longer than the rate costs a whole second, or it would never pass.
+    // Admission has already charged one request. Cap the cost at one second's allowance, or a batch larger
+    // than the rate could never pass.
     let count = u32::try_from(requests.len()).unwrap_or(u32::MAX).min(app.settings().max_key_rate);
     trader.count(&app, count - 1)?;
-    // The first poll of each sends it, unless it must wait, and they are polled in this order.
+    // Each future sends its request on its first poll, unless it has to wait. `join_all` polls them in batch
+    // order.
     let queue = RequestQueue::default();
     let requests: Vec<_> =
         requests.into_iter().map(|request| trading::submit(&app, &queue, trader, request)).collect();

@@ -10,8 +10,8 @@ use axum::response::{IntoResponse, Response};
 use std::sync::{Arc, LazyLock};
 
 const INDEX: &str = include_str!("../../assets/index.html");
-/// Names, content types and contents. The names do not change with the contents, so browsers may keep them
-/// only briefly.
+/// The name, content type and content of each asset. The names contain no content hash, so browsers may cache
+/// the assets only briefly.
 const ASSETS: [(&str, &str, &[u8]); 5] = [
     ("page.js", "text/javascript; charset=utf-8", include_bytes!("../../assets/page.js")),
     ("operator.js", "text/javascript; charset=utf-8", include_bytes!("../../assets/operator.js")),
@@ -19,10 +19,11 @@ const ASSETS: [(&str, &str, &[u8]); 5] = [
     ("page.css", "text/css; charset=utf-8", include_bytes!("../../assets/page.css")),
     ("icon.svg", "image/svg+xml", include_bytes!("../../assets/icon.svg")),
 ];
-/// The same contents compressed, which is done once.
+/// The gzipped contents of `ASSETS`.
 static COMPRESSED: LazyLock<[Vec<u8>; ASSETS.len()]> =
     LazyLock::new(|| ASSETS.map(|(.., bytes)| bodies::gzip(bytes)));
-/// Only resources of this server are allowed. The chart sets styles of its elements.
+/// The Content-Security-Policy. It allows only this server's resources, plus the inline styles that the chart
+/// needs.
 pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
      connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 

@@ -1,4 +1,5 @@
-//! The orders and executions of a key's whole participant, whichever key or session has entered them, and its own kill switch.
+//! Participant-wide endpoints: orders and executions across all of a participant's keys and sessions, and its
+//! kill switch.
 
 use super::Format;
 use super::account::Executions;
@@ -114,7 +115,8 @@ pub(super) async fn cancel_all(
     trader: Trader,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    // To ignore a filter would cancel more orders than the client means.
+    // Reject all query parameters. Silently ignoring a filter would cancel more orders than the client
+    // intended.
     Fields::of_query(query.as_deref())?.finish()?;
     send(&app, trader, None, None).await
 }
@@ -140,7 +142,7 @@ pub(super) async fn cancel(
     trader: Trader,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    // In a mass cancel, 0 stands for all orders.
+    // Reject id 0, which in a mass cancel would select all orders.
     let order = whole(&id).filter(|id| *id != 0).map(OrderId);
     let order =
         order.ok_or_else(|| Problem::not_found(Code::UnknownOrder, "an order's id is a number above 0"))?;

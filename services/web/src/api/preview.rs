@@ -1,5 +1,5 @@
-//! What a new order would do: the exchange's checks as far as a web node knows what they need, and an estimate from
-//! the present book. Limits of the account and permissions are known to the exchange alone.
+//! Dry runs of new orders. A preview repeats those engine checks for which the web node has the data, and
+//! estimates fills from the current book. Account limits and permissions are checked only by the engine.
 
 use super::entry::RequestedOrder;
 use super::problem::Problem;
@@ -13,9 +13,9 @@ use wire::event::RejectReason;
 use wire::terms::{Checks, MAX_PRICE, MAX_QTY, OrderType, Phase, PostOnly, Side, Terms, TimeInForce};
 use wire::{AccountId, Money, ParticipantId, Price, Qty};
 
-/// From this distance to the last price on, in percent, an order gets a warning.
+/// The deviation from the last price, in percent, at which a preview includes a warning.
 const FAR_PERCENT: i128 = 10;
-/// Fees are millionths of a value.
+/// Fee rates are in millionths of a trade's value.
 const MILLION: i128 = 1_000_000;
 
 /// What a new order would do if it were placed now.
@@ -32,7 +32,8 @@ pub(crate) struct Preview {
     pub(crate) value: String,
     /// The fee of these fills.
     pub(crate) fee: String,
-    /// What the account needs at most: money for a purchase with its fee, shares or the base asset for a sale.
+    /// What the account needs at most: money for a purchase with its fee, shares or the base asset for a
+    /// sale.
     pub(crate) required: String,
     /// The currency or symbol of `required`.
     pub(crate) required_asset: String,
@@ -120,7 +121,8 @@ pub(super) fn of(
     })
 }
 
-/// The quantity that the engine gives an order by amount: at its limit, or what the book has for the amount.
+/// The quantity that the engine would give an order sized by amount: the whole lots that the amount covers at
+/// the limit price or, for a market order, against the current book.
 fn quantity_for(
     state: &ExchangeState,
     instrument: &Instrument,
@@ -170,7 +172,7 @@ struct Fills {
     qty: u64,
     /// Sum of price times quantity.
     notional: i128,
-    /// The price of the last one.
+    /// The price of the last fill, which is the least favourable.
     worst: Option<Price>,
 }
 
@@ -196,7 +198,7 @@ fn estimate(state: &ExchangeState, instrument: &Instrument, terms: &Terms, limit
     }
 }
 
-/// The checks that depend on the instrument alone, in the exchange's order.
+/// Runs the checks that depend only on the instrument, in the same order as the engine.
 fn check_terms(
     instrument: &Instrument,
     market: &wire::market::MarketTerms,

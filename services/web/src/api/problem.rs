@@ -1,4 +1,4 @@
-//! Errors for programs and people.
+//! API errors (RFC 9457), each with a machine-readable code and a human-readable explanation.
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -49,7 +49,8 @@ pub(crate) enum Code {
     RequestInProgress,
     /// The Idempotency-Key was used for another request.
     IdempotencyKeyReused,
-    /// The trading day of the first attempt is over. This attempt did nothing, and the outcome of earlier ones is unknown.
+    /// The trading day of the first attempt is over. This attempt did nothing, and the outcome of earlier
+    /// ones is unknown.
     TradingDayEnded,
     // -- the exchange
     /// The web node does not have the present state. Nothing was done.
@@ -196,10 +197,11 @@ pub(crate) struct Problem {
 }
 
 impl Problem {
-    /// This string cannot be an id or the name of an account.
+    /// The error for a string that is not a valid id or account name.
     pub(crate) fn of_id(field: &'static str, text: &str) -> Self {
         let detail = format!("{field} has 1 to {MAX_ID_LEN} bytes, and no control characters");
-        // The description of the API can only count characters.
+        // OpenAPI limits the length in characters, not bytes. A string that satisfies the schema but has too
+        // many bytes gets 422 instead of 400.
         let is_as_described =
             (1..=MAX_ID_LEN).contains(&text.chars().count()) && !text.contains(char::is_control);
         if is_as_described {
@@ -221,12 +223,12 @@ impl Problem {
         }
     }
 
-    /// The field is malformed.
+    /// A 400 error for a malformed field.
     pub(crate) fn field(field: &'static str, detail: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, Code::InvalidField, detail).of(field)
     }
 
-    /// The field is well formed, but its value is not allowed.
+    /// A 422 error for a well-formed field whose value is not allowed.
     pub(crate) fn rule(field: &'static str, code: Code, detail: impl Into<String>) -> Self {
         Self::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail).of(field)
     }
@@ -236,7 +238,7 @@ impl Problem {
         Self::new(StatusCode::NOT_FOUND, code, detail)
     }
 
-    /// The node's state is outdated. `then` says what happens to the request.
+    /// A 503 error for a node whose state is stale. `then` tells the client what became of the request.
     pub(crate) fn not_current(progress: &Progress, now: Nanos, then: &str) -> Self {
         let [soonest, latest] = RETRY_AFTER_RANGE;
         let wait = progress.time_to_catch_up(now).unwrap_or(soonest).clamp(soonest, latest);
@@ -257,18 +259,18 @@ impl Problem {
         Self { field: Some(field), ..self }
     }
 
-    /// Adds the operation of a group that is at fault, from 1.
+    /// Adds the 1-based index of the group's operation that is at fault.
     pub(crate) fn in_operation(self, number: usize) -> Self {
         let detail = format!("operation {number}: {}", self.detail);
         Self { operation: u8::try_from(number).ok(), detail, ..self }
     }
 
-    /// Says it in other words.
+    /// Replaces the human-readable detail.
     pub(crate) fn saying(self, detail: impl Into<String>) -> Self {
         Self { detail: detail.into(), ..self }
     }
 
-    /// Names the problem more precisely.
+    /// Replaces the error code with a more specific one.
     pub(crate) fn coded(self, code: Code) -> Self {
         Self { code, ..self }
     }

@@ -1,6 +1,8 @@
-//! Requests about the same order take effect in the order in which they arrived: each waits for the answers to the
-//! earlier ones. A change needs that, since FIX replaces all terms of an order, and a cancel needs the order's id.
-//! Requests about different orders do not wait for each other.
+//! Serializes requests that concern the same order, so that they take effect in arrival order.
+//!
+//! Each request waits for the responses to the earlier ones. A replace must wait because FIX resends all of
+//! an order's terms, so it needs the current ones. A cancel must wait because it needs the order's id.
+//! Requests for different orders run concurrently.
 
 use super::problem::{Code, Problem};
 use axum::http::StatusCode;
@@ -11,7 +13,7 @@ use wire::{ClOrdId, Nanos, SessionId};
 /// The orders that a request is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Subject {
-    /// None that an earlier or later request could name.
+    /// No order that another request could refer to.
     Nothing,
     /// The order that was or will be entered with one of these ClOrdIDs.
     Order(SessionId, [ClOrdId; 4]),
@@ -31,7 +33,7 @@ impl Subject {
     }
 }
 
-/// The requests that have no answer yet, in the order of their arrival.
+/// The unfinished requests, in arrival order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RequestQueue(Arc<Mutex<Entries>>);
 
@@ -45,7 +47,8 @@ struct Entries {
 struct Entry {
     number: u64,
     subject: Subject,
-    /// Starts a request that still waits. If it is dropped, the request is not sent.
+    /// Wakes the request if it is still waiting. Dropping this sender makes the request fail without being
+    /// sent.
     start: Option<oneshot::Sender<()>>,
 }
 
@@ -76,10 +79,10 @@ impl RequestQueue {
 }
 
 impl Turn {
-    /// Executes the request once the earlier ones about its order have their answers.
+    /// Executes the request once all earlier requests for the same order have completed.
     ///
-    /// If the exchange did not answer one of those, this one is not sent: the earlier one may still take effect, so the
-    /// order's terms are unknown. That also bounds the wait.
+    /// If the exchange did not respond to one of those, this request fails without being sent: the earlier
+    /// one may still take effect, so the order's terms are unknown. Failing early also bounds the wait.
     pub(crate) async fn run<T>(
         mut self,
         request: impl Future<Output = Result<T, Problem>>,
@@ -91,7 +94,7 @@ impl Turn {
             let problem = Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail);
             return Err(problem.later(Nanos::SECOND));
         }
-        // It stays so if the client disconnects and this future is dropped.
+        // Assume failure until there is a result, because this future is dropped if the client disconnects.
         self.has_failed = true;
         let result = request.await;
         self.has_failed =
@@ -112,7 +115,7 @@ impl Drop for Turn {
             let (earlier, rest) = entries.split_at_mut(at);
             let Entry { subject, start, .. } = &mut rest[0];
             if let Some(start) = start.take_if(|_| !earlier.iter().any(|it| it.subject.overlaps(subject))) {
-                // Its client may have disconnected.
+                // The waiting request's client may have disconnected.
                 let _ = start.send(());
             }
         }

@@ -1,4 +1,5 @@
-//! Reads are answered on a thread of their own, so that orders do not wait for them, and count by their length and by what they search.
+//! Isolates and rate-limits reads. They run on a separate thread so that they do not delay orders, and are
+//! charged by response size and by the number of records scanned.
 
 use super::guard::{Trader, too_many};
 use crate::app::App;
@@ -12,26 +13,27 @@ use axum::response::{IntoResponse, Response};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-/// So many bytes of a response count as one request, with a key and without. By default a customer or an address then gets 6 to 8 MB a
-/// second, about a fifth of what the thread can write.
+/// The response bytes that count as one request, for clients with and without an API key. At the default
+/// rates, a customer or IP address gets 6 to 8 MB a second, about a fifth of the read thread's throughput.
 const BYTES_PER_REQUEST: [u64; 2] = [4 << 10, 32 << 10];
-/// The bytes of a table take so many times the work.
+/// The cost of a byte of CSV relative to a byte of JSON.
 const TABLE_FACTOR: u64 = 4;
-/// So many records that a search reads count as one request.
+/// The number of scanned records that count as one request.
 const RECORDS_PER_REQUEST: u64 = 256;
 
-/// Counts a search, which may read much and find nothing. Operators have no rate.
+/// Charges for the records scanned, since a search may read many and return none. Operators (`None`) are not
+/// rate-limited.
 pub(super) fn charge_search(app: &App, trader: impl Into<Option<Trader>>, records: u64) {
     let cost = u32::try_from(records / RECORDS_PER_REQUEST).unwrap_or(u32::MAX);
     trader.into().into_iter().for_each(|trader| app.reads.charge(app.clock.now(), trader.client(), cost));
 }
 
 pub(super) fn is_read(request: &Request) -> bool {
-    // Orders arrive over WebSockets too.
+    // A WebSocket upgrade is a GET, but does not count as a read, because the connection also carries orders.
     matches!(*request.method(), Method::GET | Method::HEAD) && request.uri().path() != super::STREAM_PATH
 }
 
-/// Moves a read to the thread for reads. It ends if its client leaves.
+/// Runs a request on the read thread. It is cancelled if the client disconnects.
 pub(super) fn move_aside<F>(app: &App, read: F) -> impl Future<Output = Response> + use<F>
 where
     F: Future<Output = Response> + Send + 'static,
@@ -44,7 +46,8 @@ where
     }
 }
 
-/// Rejects a read while its client has not paid for the earlier ones.
+/// Middleware that charges each read by its response size, and rejects reads while the client is over its
+/// limit.
 pub(super) async fn count(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let Some(&client) = request.extensions().get::<Client>().filter(|_| is_read(&request)) else {
         return next.run(request).await;

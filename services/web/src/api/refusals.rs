@@ -1,4 +1,4 @@
-//! Maps rejects of the exchange to HTTP: status, code, field at fault, and text.
+//! Maps the engine's order rejections to HTTP errors: status, code, field at fault and message.
 
 use super::problem::{Code, Problem};
 use crate::idempotency;
@@ -10,8 +10,8 @@ use wire::InstrumentId;
 use wire::event::RejectReason;
 use wire::{Nanos, Price};
 
-/// The error for a request that the engine rejected. `instrument` is what the request was about; its tick, lot and
-/// price limits stand in the text.
+/// The error for a request that the engine rejected. If `instrument` is given, the message includes its tick,
+/// lot or price limits.
 pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Problem {
     use RejectReason as R;
     let forbidden = |code, detail: &str| Problem::new(StatusCode::FORBIDDEN, code, detail);
@@ -142,7 +142,8 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
     }
 }
 
-/// The error for an order by amount, whose client has given no quantity.
+/// Adapts an error for an order sized by amount, so that it blames `amount` instead of a `quantity` that the
+/// client never sent.
 pub(super) fn of_order_by_amount(problem: Problem) -> Problem {
     match (problem.field, problem.code) {
         (Some("quantity"), Code::ZeroQuantity) => problem
@@ -153,7 +154,8 @@ pub(super) fn of_order_by_amount(problem: Problem) -> Problem {
     }
 }
 
-/// The same for an order in this instrument, with what only the state knows of it.
+/// The error for a rejected order, with details from the state: the instrument's tick table, or that it is
+/// delisted.
 pub(super) fn of_order(reason: RejectReason, state: &ExchangeState, id: InstrumentId) -> Problem {
     let instrument = state.orders.instrument(id);
     let problem = of(reason, instrument);
@@ -200,7 +202,7 @@ fn off_lot(instrument: Option<&Instrument>) -> String {
     format!("the quantity is not a multiple of the lot{lot}")
 }
 
-/// The prices that are allowed now.
+/// A message suffix that states the currently allowed prices.
 fn limits(instrument: Option<&Instrument>) -> String {
     let Some(instrument) = instrument else { return String::new() };
     let text = |price: Price| amount(price.0, instrument.terms.price_decimals);

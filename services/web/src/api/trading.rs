@@ -1,4 +1,12 @@
-//! Places, changes and cancels orders, for requests over HTTP, in batches and over WebSockets.
+//! Places, replaces and cancels orders. Single HTTP requests, batches and WebSockets all share this code.
+//!
+//! A request is parsed, checked against the day's executed requests, and sent to a gateway by the router. The
+//! response is built from the gateway's report if possible, because the report arrives before the events
+//! reach this node's state.
+//!
+//! An order is placed at most once per idempotency key and trading day, because the key becomes its ClOrdID.
+//! This node's state may lag, so the local check alone is not enough. If the engine rejects the ClOrdID as a
+//! duplicate, the handler waits for the original request's events and responds with that order.
 
 use super::entry::{self, Changes, RequestedOrder};
 use super::fields::{Fields, whole};
@@ -22,16 +30,16 @@ use wire::event::RejectReason;
 use wire::terms::{SelfTrade, Side};
 use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, SessionId, Symbol};
 
-/// Finished orders that are searched for one of an earlier day.
+/// The most history records scanned when looking up a finished order by id.
 const MAX_SEARCHED: u64 = 100_000;
 
-/// How often a request waits a second for the node's logon.
+/// How many one-second waits a request allows for this node's logon to appear in the log.
 const LOGON_WAITS: usize = 5;
 
-/// The answer to a request that was carried out.
+/// The result of a successful trading request.
 #[derive(Clone, Debug)]
 pub(crate) enum Answer {
-    /// The order as it stands.
+    /// The order's current state.
     Order(Order),
     /// What a new order would do. Nothing was placed.
     Preview(Preview),
@@ -41,7 +49,7 @@ pub(crate) enum Answer {
     CancelTime(Option<Nanos>),
 }
 
-/// An answer with its HTTP status.
+/// A trading request's HTTP status and result, or its error.
 pub(crate) type Answered = Result<(StatusCode, Answer), Problem>;
 
 fn order(status: StatusCode, order: Order) -> Answered {
@@ -52,24 +60,24 @@ fn order(status: StatusCode, order: Order) -> Answered {
 #[derive(Clone, Debug)]
 pub(super) enum Target {
     Id(OrderId),
-    /// The key with which it was entered.
+    /// The idempotency key with which the order was placed.
     ClientOrderId(IdempotencyKey),
 }
 
 impl Target {
-    /// From the path of a request.
+    /// Parses an order id, as given in a request's path.
     pub(super) fn of_id(id: &str) -> Result<Self, Problem> {
         let id = whole(id).map(OrderId).map(Self::Id);
         id.ok_or_else(|| Problem::not_found(Code::UnknownOrder, "an order's id is a number in digits"))
     }
 
-    /// From the path of a request.
+    /// Parses a client order id, as given in a request's path.
     pub(super) fn of_client_order_id(text: &str) -> Result<Self, Problem> {
         let unknown = || Problem::not_found(Code::UnknownOrder, "no order can have this clientOrderId");
         IdempotencyKey::new(text).map(Self::ClientOrderId).ok_or_else(unknown)
     }
 
-    /// From `id` or `clientOrderId`.
+    /// Reads exactly one of the fields `id` and `clientOrderId`.
     fn read(fields: &mut Fields) -> Result<Self, Problem> {
         let (id, client_order_id) = (fields.text("id")?, fields.text("clientOrderId")?);
         match (id, client_order_id) {
@@ -79,7 +87,8 @@ impl Target {
         }
     }
 
-    /// The order's id. An order that was just answered may not be in the state yet.
+    /// Resolves the target to an order id. A just-acknowledged order may not be in the state yet, so a miss
+    /// is retried after its events have arrived.
     async fn resolve(&self, app: &App, trader: Trader) -> Result<OrderId, Problem> {
         trading_day::check(app, trader).await?;
         let key = match self {
@@ -93,7 +102,8 @@ impl Target {
         if found.is_none() && AnsweredOrders::arrived(app).await {
             found = search(&app.state());
         }
-        // If the day has ended during the search, "unknown" would wrongly suggest that the order never existed.
+        // If the day has ended during the search, "unknown" would wrongly suggest that the order never
+        // existed.
         trading_day::check(app, trader).await?;
         found.ok_or_else(|| {
             let detail = format!(
@@ -105,7 +115,7 @@ impl Target {
     }
 }
 
-/// Enters an order, or only checks it.
+/// Places an order, or previews it if `dryRun` is set.
 pub(crate) async fn place(
     app: &App,
     trader: Trader,
@@ -134,7 +144,7 @@ async fn place_order(
         require_rules_6(app, "account")?;
     }
     if is_dry_run {
-        // It is a read, so it includes the effect of earlier answers.
+        // A dry run is a read, so it must reflect all earlier responses.
         AnsweredOrders::arrived(app).await;
     }
     let cl_ord_id = cl_ord_id_of(app, key.as_ref());
@@ -205,19 +215,21 @@ async fn place_order(
         }
         outcome => {
             let id = executed_order(app, requested.terms.instrument, outcome)?;
-            // The event may be that of another request with this key, at another web node.
+            // The event may belong to a different request that used this key at another web node. If so, fail
+            // with a key reuse error.
             key.as_ref().map(|key| find_placed(app, trader, key, &requested)).transpose()?;
             order(StatusCode::CREATED, find_order(app, trader, id)?)
         }
     }
 }
 
-/// The ClOrdID of a request with this key, or without one.
+/// The ClOrdID for a request: derived from its idempotency key, or generated if it has none.
 fn cl_ord_id_of(app: &App, key: Option<&IdempotencyKey>) -> ClOrdId {
     key.map_or_else(|| app.cl_ord_ids.next(), |key| key.cl_ord_id(&app.state()))
 }
 
-/// The order that was placed with this key; `None` if there is none.
+/// The order already placed with this idempotency key, if any. Fails if the key was used for a different
+/// request.
 fn find_placed(
     app: &App,
     trader: Trader,
@@ -231,7 +243,8 @@ fn find_placed(
     }))
 }
 
-/// The earlier request with this key.
+/// The earlier request with this idempotency key, under any of the key's encodings. Fails unless it satisfies
+/// `is_same`.
 fn find_repeated(
     app: &App,
     trader: Trader,
@@ -258,7 +271,8 @@ pub(super) async fn change(
 ) -> Answered {
     let id = target.resolve(app, trader).await?;
     let subject = Subject::Order(trader.session, [find_known(app, trader, id)?.entered_as; 4]);
-    // A change repeats the terms that it does not change. So it must not overlap with one from another connection.
+    // A replace resends the terms that it leaves unchanged, so it could undo a concurrent replace from
+    // another connection. Serialize them.
     app.changes.push(subject).run(change_known(app, trader, id, key, fields)).await
 }
 
@@ -307,7 +321,8 @@ pub(super) async fn cancel(
     alter(app, trader, id, key.as_ref(), Box::new(known), (symbol, kind), &is_same).await
 }
 
-/// Sends the change or cancel of an order. `known` is the order as it will be, but for its quantities and status.
+/// Sends a replace or cancel. `known` is the order's expected state afterwards; the quantities and status are
+/// filled in from the report.
 async fn alter(
     app: &App,
     trader: Trader,
@@ -338,7 +353,8 @@ async fn alter(
             app.answered.record(app.state().place.outbound, trader.session, &report, known);
             order(StatusCode::OK, json)
         }
-        // The first request with this key may have been answered by another web node.
+        // Another web node may have executed the first attempt. Wait for its events to see whether this
+        // request is a retry.
         RequestOutcome::EngineRejected { reason: RejectReason::DuplicateClOrdId, .. } => {
             let search = |state: &ExchangeState| state.executed.get(trader.session, cl_ord_id).map(|_| ());
             wait_for(app, search).await;
@@ -363,7 +379,8 @@ pub(crate) async fn cancel_all(
     let cancelled = |orders| Ok((StatusCode::OK, Answer::CancelledAll(orders)));
     let is_same = |first: &ExecutedRequest| matches!(first, ExecutedRequest::CancelledAll { .. });
     if key.is_some() {
-        // The first request may have been answered before its events arrived here.
+        // Catch up before checking for a retry: the first attempt may have been acknowledged before its
+        // events reached this node.
         AnsweredOrders::arrived(app).await;
     }
     if let Some(ExecutedRequest::CancelledAll { orders }) = find_repeated(app, trader, key.as_ref(), is_same)?
@@ -418,20 +435,21 @@ pub(super) async fn cancel_all_after(app: &App, trader: Trader, mut fields: Fiel
     Ok((StatusCode::OK, Answer::CancelTime(deadline)))
 }
 
-/// Sends the engine a deadline.
+/// Sends the engine the deadline of a dead man's switch.
 pub(crate) async fn cancel_after(
     app: &App,
     mut trader: Trader,
     cl_ord_id: ClOrdId,
     scope: CancelScope,
 ) -> Result<(), Problem> {
-    // Setting a deadline again does no harm, on whichever day.
+    // Skip the trading day check: setting a deadline again is harmless on any day.
     trader.first_attempt = None;
     mass_cancel(app, trader, cl_ord_id, scope, Default::default()).await.map(|_| ())
 }
 
-/// The session or key under which the exchange keeps a trader's new orders: the same at every web node. For a key in the file that is
-/// known once the log has this node's logon with its token.
+/// The session or key that owns a trader's new orders in the engine, which is the same at every web node. For
+/// a key from the key file, this is known only once the log shows this node's logon with the key's token, so
+/// the call may wait.
 async fn owner_of_new_orders(app: &App, trader: Trader) -> Result<SessionId, Problem> {
     let search = |state: &ExchangeState| {
         let is_known = trader.session.is_key()
@@ -447,7 +465,8 @@ async fn owner_of_new_orders(app: &App, trader: Trader) -> Result<SessionId, Pro
     Err(unanswered(RequestError::Unreachable))
 }
 
-/// Rejects a field before the exchange has the rules for it. A gateway of an earlier release might ignore its FIX tag.
+/// Rejects a field that needs rules version 6 until that version is active. A gateway of an earlier release
+/// might silently ignore the field's FIX tag.
 pub(crate) fn require_rules_6(app: &App, field: &'static str) -> Result<(), Problem> {
     if app.state().has_rules_6() {
         return Ok(());
@@ -456,10 +475,12 @@ pub(crate) fn require_rules_6(app: &App, field: &'static str) -> Result<(), Prob
     Err(Problem::rule(field, Code::Rejected, detail))
 }
 
-/// The requests of a batch or a WebSocket. Each is an object with one of these fields.
+/// The request types in a batch or on a WebSocket. Each request is an object with exactly one of these
+/// fields.
 pub(crate) const REQUESTS: [&str; 5] = ["place", "change", "cancel", "cancelAll", "cancelAllAfter"];
 
-/// Queues a request of a batch or a WebSocket at once, and returns the future that executes it.
+/// Enqueues a batch or WebSocket request immediately, which fixes its position, and returns the future that
+/// executes it.
 pub(crate) fn submit(
     app: &Arc<App>,
     queue: &RequestQueue,
@@ -481,7 +502,8 @@ fn subject(app: &App, trader: Trader, fields: &Fields) -> Subject {
     let known = |id| app.answered.find(&app.state(), trader.session, OrderId(id));
     match named("id").and_then(whole).map(known) {
         Some(Some(known)) => Subject::Order(trader.session, [known.entered_as; 4]),
-        // The id may be that of an order whose answer is in flight.
+        // An unknown id may belong to an order whose placement is still in flight, so wait for all earlier
+        // requests.
         Some(None) => Subject::All,
         None if fields.has("cancelAll") => Subject::All,
         None => Subject::Nothing,
@@ -514,8 +536,9 @@ async fn carry_out(app: &App, trader: Trader, mut fields: Fields) -> Answered {
             let (symbol, key) = (all.text("symbol")?, read_own_key(&mut all)?);
             all.finish()?;
             if key.is_some() && app.state().has_rules_6() {
-                // Another web node may have executed this batch just now, and cancelling again would take its
-                // new orders. A failure is ignored, because leaving the old orders in the book would be worse.
+                // Catch up with the log to detect a retry. Another web node may have just executed this
+                // batch, and cancelling again would remove the batch's new orders. If catching up fails,
+                // cancel anyway, because leaving the old orders in the book would be worse.
                 _ = super::wallet::position::catch_up(app, trader).await;
             }
             cancel_all(app, trader, symbol.as_deref(), key).await
@@ -527,7 +550,7 @@ async fn carry_out(app: &App, trader: Trader, mut fields: Fields) -> Answered {
     }
 }
 
-/// The key of a change or cancel that has no headers.
+/// Reads the field `idempotencyKey`, which replaces the header in batches and on WebSockets.
 fn read_own_key(fields: &mut Fields) -> Result<Option<IdempotencyKey>, Problem> {
     let Some(text) = fields.text("idempotencyKey")? else { return Ok(None) };
     IdempotencyKey::of_field("idempotencyKey", &text).map(Some)
@@ -558,7 +581,7 @@ pub(super) fn unanswered(error: RequestError) -> Problem {
     Problem::new(status, code, error.to_string()).later(Nanos::SECOND)
 }
 
-/// The order of an executed request, or the error.
+/// Converts an outcome into the affected order's id, or into an HTTP error.
 fn executed_order(app: &App, instrument: InstrumentId, outcome: RequestOutcome) -> Result<OrderId, Problem> {
     match outcome {
         RequestOutcome::Done(order) => Ok(order),
@@ -584,7 +607,8 @@ fn unknown_order(id: OrderId) -> Problem {
     Problem::not_found(Code::UnknownOrder, format!("this key has no order {id}"))
 }
 
-/// An order that can be changed or cancelled. One that ended long ago cannot.
+/// Finds the order to replace or cancel. An order that remains only in the history is rejected as already
+/// finished.
 fn find_known(app: &App, trader: Trader, id: OrderId) -> Result<KnownOrder, Problem> {
     let known = app.answered.find(&app.state(), trader.session, id);
     match known {
@@ -596,7 +620,7 @@ fn find_known(app: &App, trader: Trader, id: OrderId) -> Result<KnownOrder, Prob
     }
 }
 
-/// An order as it stands.
+/// An order's current state, from memory or else from the history.
 pub(super) fn find_order(app: &App, trader: Trader, id: OrderId) -> Result<Order, Problem> {
     let known = app.answered.find(&app.state(), trader.session, id);
     match known {
@@ -614,11 +638,12 @@ pub(super) async fn show(app: &App, trader: Trader, target: &Target) -> Result<O
     find_order(app, trader, id)
 }
 
-/// An order that ended so long ago that only the history has it.
+/// Searches the history for a finished order that has been evicted from memory.
 fn find_finished(app: &App, trader: Trader, id: OrderId) -> Result<Option<FinishedOrder>, Problem> {
     let log =
         app.state().history.log::<FinishedOrder>(LogKey::Orders(crate::history::Owner::Key(trader.session)));
-    // An order's id is the number of the command that entered it, so it ended behind that.
+    // An order's id is the sequence number of the command that placed it, so skip the orders that ended
+    // before that command.
     let found = log
         .partition_point(&|finished| { finished.ended_by }.0 >= id.0)
         .and_then(|from| log.find_from(from, MAX_SEARCHED, &|finished| { finished.view.order } == id));

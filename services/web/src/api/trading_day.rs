@@ -1,9 +1,9 @@
 //! Keeps a retry from executing again after the end of a trading day, which frees all idempotency keys.
 //!
-//! Every response names the current day, and a client repeats that value in all attempts of a request. The value
-//! is a timestamp of the log, so neither the client's clock nor the delay of a request matters. This node's check
-//! gives the client its error. The day can still end while the request is on its way to the engine, so since
-//! rules version 8 the engine checks again.
+//! Every response names the current day, and a client repeats that value in all attempts of a request. The
+//! value is a timestamp of the log, so neither the client's clock nor the delay of a request matters. This
+//! node's check gives the client its error. The day can still end while the request is on its way to the
+//! engine, so since rules version 8 the engine checks again.
 
 use super::fields::whole;
 use super::guard::Trader;
@@ -17,7 +17,7 @@ use wire::Nanos;
 pub(super) const RESPONSE_HEADER: HeaderName = HeaderName::from_static("trading-day");
 const REQUEST_HEADER: &str = "First-Attempt-Day";
 
-/// Reads the header of a request.
+/// Parses a request's `First-Attempt-Day` header, if present.
 pub(super) fn of_first_attempt(headers: &HeaderMap) -> Result<Option<Nanos>, Problem> {
     let Some(value) = headers.get(REQUEST_HEADER) else { return Ok(None) };
     let detail =

@@ -14,7 +14,7 @@ const UPDATES_KEPT: usize = 256;
 /// Writes a snapshot of the channel on demand.
 pub(crate) type SnapshotFn = Arc<dyn Fn() -> String + Send + Sync>;
 
-/// An update: the changes behind event `after`, up to and including event `seq`.
+/// The changes after event `after`, up to and including event `seq`.
 #[derive(Clone, Debug)]
 struct Update {
     after: u64,
@@ -24,8 +24,8 @@ struct Update {
 }
 
 impl Update {
-    /// The message for a client whose last message had this `seq`. That can lie within this update if another web node
-    /// has sent it.
+    /// The message for a client whose last `seq` was `seen`. If the client came from another web node, `seen`
+    /// can fall inside this update, and `after` is rewritten to match it.
     fn continuing(&self, seen: u64) -> Utf8Bytes {
         match self.text.split_once(',') {
             Some((_, fields)) if seen > self.after => with_after(seen, fields),
@@ -34,7 +34,7 @@ impl Update {
     }
 }
 
-/// `fields` is a JSON object without its opening brace.
+/// Prepends `after` to a JSON object. `fields` is that object without its opening brace.
 fn with_after(after: u64, fields: &str) -> Utf8Bytes {
     format!("{{\"after\":{after},{fields}").into()
 }
@@ -43,7 +43,7 @@ fn with_after(after: u64, fields: &str) -> Utf8Bytes {
 struct ChannelLog {
     updates: VecDeque<Update>,
     last: u64,
-    /// `None` until the channel has begun.
+    /// `None` until the channel has started.
     snapshot: Option<SnapshotFn>,
 }
 
@@ -59,7 +59,8 @@ pub(crate) struct Channel {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct NewUpdates {
     pub(crate) texts: Vec<Utf8Bytes>,
-    /// The last event that they cover; `None` before the channel has begun.
+    /// The last event that the updates cover. If the channel has not started, this is the client's previous
+    /// position, if any.
     pub(crate) seen: Option<u64>,
 }
 
@@ -74,8 +75,8 @@ impl Channel {
         *lock(&self.log) = ChannelLog { updates: VecDeque::new(), last: seq, snapshot: Some(snapshot) };
     }
 
-    /// Publishes the changes since the last update up to event `seq`, with a new snapshot. The message is a JSON object,
-    /// and the channel adds `after`.
+    /// Publishes the changes since the last update up to event `seq`, with a new snapshot. The message is a
+    /// JSON object, and the channel adds `after`.
     pub(crate) fn publish(&self, seq: u64, message: &str, snapshot: SnapshotFn) {
         let mut log = lock(&self.log);
         let after = std::mem::replace(&mut log.last, seq);
@@ -106,8 +107,8 @@ impl Channel {
         self.restart(seq, Arc::new(move || snapshot.clone()));
     }
 
-    /// The updates behind event `seen`. A snapshot if those are no longer kept, or if the client has seen
-    /// nothing.
+    /// The updates after event `seen`. Returns a snapshot instead if they are no longer buffered, or the
+    /// client has seen nothing.
     pub(crate) fn updates_since(&self, seen: Option<u64>) -> NewUpdates {
         let log = lock(&self.log);
         let last = log.last;
@@ -118,7 +119,7 @@ impl Channel {
             let texts = log.updates.range(from..).map(|update| update.continuing(seen)).collect();
             return NewUpdates { texts, seen: Some(last) };
         }
-        // The lock is released first, so that the publishing thread does not wait.
+        // Release the lock before serializing the snapshot, so that the publishing thread does not wait.
         drop(log);
         NewUpdates { texts: vec![snapshot().into()], seen: Some(last) }
     }
@@ -128,12 +129,12 @@ impl Channel {
         lock(&self.subscribers).push(Arc::downgrade(wakeup));
     }
 
-    /// Whether a subscriber is notified of updates.
+    /// Whether the channel has any subscribers.
     pub(crate) fn has_subscribers(&self) -> bool {
         !lock(&self.subscribers).is_empty()
     }
 
-    /// Stops to notify `wakeup`.
+    /// Stops notifying `wakeup`.
     pub(crate) fn unsubscribe(&self, wakeup: &Arc<Notify>) {
         lock(&self.subscribers).retain(|subscriber| !std::ptr::eq(subscriber.as_ptr(), Arc::as_ptr(wakeup)));
     }
@@ -178,7 +179,8 @@ mod tests {
         let channel = channel(40);
         assert_eq!(texts(&channel, None), ["snapshot at 40"]);
         assert_eq!(texts(&channel, Some(20)), [update(20, 30), update(30, 40)]);
-        // Another web node may divide the updates differently. `after` continues the client's `seq` all the same.
+        // Another web node may split the updates differently. `after` must still match the client's last
+        // `seq`.
         assert_eq!(texts(&channel, Some(25)), [update(25, 30), update(30, 40)]);
         assert_eq!(texts(&channel, Some(40)), [""; 0]);
         assert_eq!(texts(&channel, Some(41)), ["snapshot at 40"], "the client has seen another history");

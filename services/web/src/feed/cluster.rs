@@ -1,4 +1,5 @@
-//! The state of the cluster and its events, received from the status group and published in two channels.
+//! Publishes the cluster's status and events in the channels `cluster` and `happenings`, based on the nodes'
+//! status messages.
 
 use super::channel::SnapshotFn;
 use super::{Channels, Topic};
@@ -23,8 +24,8 @@ const PUBLISH_INTERVAL: Nanos = Nanos::from_millis(500);
 /// The number of past events that new subscribers get.
 const EVENTS_KEPT: usize = 50;
 
-/// Publishes until the process is told to stop. It also detects when the exchange's state here becomes
-/// outdated, since the thread that follows the events may be waiting for a logger.
+/// Publishes the cluster's status until shutdown. This thread also marks the channels as stale when the node
+/// falls behind, because the event thread may be blocked waiting for a logger.
 pub(crate) fn publish_cluster_state(
     started: &Started,
     channels: &Channels,
@@ -57,7 +58,7 @@ pub(crate) fn publish_cluster_state(
             due = now.saturating_add(PUBLISH_INTERVAL);
             let channel = channels.channel(Topic::Cluster);
             seq += 1;
-            // Clients take this channel for a heartbeat, so it is sent in any case.
+            // Clients use this channel as a heartbeat, so publish it even if the nodes are hidden.
             let cluster = if shows_nodes { board.document(now) } else { without_nodes(configuration) };
             let message = json!({
                 "channel": "cluster", "seq": seq, "time": millis(now), "cluster": cluster, "delay": latency.summarize(),
@@ -68,7 +69,7 @@ pub(crate) fn publish_cluster_state(
     Ok(())
 }
 
-/// Whether the cluster has no operators, and no other host reaches a node.
+/// Whether this is a development cluster: it has no operators, and all nodes listen on loopback only.
 fn is_for_development(configuration: &Configuration) -> bool {
     let is_local = |node: &NodeEntry| {
         let addresses =
@@ -122,10 +123,10 @@ impl RecentEvents {
     }
 }
 
-/// The most events that are measured in an interval: the first ones.
+/// The most latency samples per publishing interval. Further events are not measured.
 const MAX_SAMPLES: usize = 1 << 14;
 
-/// Microseconds of the present interval.
+/// The delays from sequencing to applying each event, in microseconds, for the current publishing interval.
 #[derive(Debug, Default)]
 pub(crate) struct LatencySamples(Mutex<Vec<u32>>);
 

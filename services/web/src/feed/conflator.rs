@@ -1,5 +1,5 @@
-//! Turns events into updates of the channels. Books, tickers and candles are conflated, so each gets a limited
-//! number of updates a second. Trades are batched, but never dropped.
+//! Turns events into updates of the channels. Books, tickers and candles are conflated, so each gets a
+//! limited number of updates a second. Trades are batched, but never dropped.
 
 use super::channel::SnapshotFn;
 use super::phases::PublishedPhases;
@@ -24,7 +24,8 @@ const SNAPSHOT_TRADES: usize = 50;
 /// The most trades of an instrument in one update. More are split over several updates, because
 /// WebSocket clients limit the size of a message.
 const MAX_TRADES: usize = 500;
-/// The interval between two updates. It is short enough for people, and programs get every result.
+/// The minimum time between two rounds of updates. It is short enough for people, and programs still get
+/// every result.
 const MIN_INTERVAL: Nanos = Nanos::from_millis(20);
 
 /// The changes that were not published yet.
@@ -33,16 +34,16 @@ pub(crate) struct FeedConflator {
     books: BTreeSet<InstrumentId>,
     /// The new trades of each instrument, with the numbers of their events.
     trades: BTreeMap<InstrumentId, Vec<(Outbound, market::Trade)>>,
-    /// Channels whose subscribers read a log, and that have new records.
+    /// The channels that are backed by a history log and have new records.
     logs: BTreeSet<Topic>,
     phases: PublishedPhases,
-    /// The last published book of each instrument whose channels have begun.
+    /// The last published book of each instrument whose channels have started.
     published: BTreeMap<InstrumentId, Depth>,
     next: Nanos,
     shared: SharedState,
 }
 
-/// For snapshots that are written when they are asked for.
+/// Access to the state for snapshots that are generated on demand.
 #[derive(Clone)]
 struct SharedState {
     state: Arc<RwLock<ExchangeState>>,
@@ -113,8 +114,8 @@ impl FeedConflator {
         now >= self.next && !is_unchanged
     }
 
-    /// Restarts all channels with the present state. Returns false, without effect, if an event was only a
-    /// part of its command.
+    /// Restarts all channels from the current state. Does nothing and returns false if a command has been
+    /// only partly applied to a book.
     pub(crate) fn begin(&mut self, now: Nanos, state: &ExchangeState, channels: &Channels) -> bool {
         let all: BTreeSet<_> = state.orders.instruments().map(|known| known.terms.instrument).collect();
         if !all.iter().all(|instrument| state.is_command_complete(*instrument)) {
@@ -128,7 +129,7 @@ impl FeedConflator {
         true
     }
 
-    /// Publishes all changes. Books whose command is incomplete are left for the next time.
+    /// Publishes all pending changes. A book with a partly applied command is deferred to the next round.
     pub(crate) fn publish(&mut self, now: Nanos, state: &ExchangeState, channels: &Channels) {
         self.next = now.saturating_add(MIN_INTERVAL);
         let seq = state.place.outbound.0;
@@ -141,7 +142,8 @@ impl FeedConflator {
             settled.into_iter().partition(|id| self.published.contains_key(id));
         for instrument in begun {
             self.publish_book(instrument, seq, state, channels);
-            // It takes longer than a book, and changes as often.
+            // A ticker changes as often as the book but costs more to compute, so build it only if it has
+            // subscribers.
             let channel = channels.channel(Topic::Ticker(instrument));
             let snapshot = ticker_snapshot(instrument, seq, &self.shared);
             if channel.has_subscribers() {
@@ -151,7 +153,8 @@ impl FeedConflator {
             }
         }
         self.start_instruments(&new, seq, state, channels);
-        // The first update of an instrument already contains its trades.
+        // Drop the trades of instruments whose channels have not started. Their first snapshot will include
+        // the recent trades.
         self.trades.retain(|instrument, _| self.published.contains_key(instrument));
         for (instrument, trades) in std::mem::take(&mut self.trades) {
             publish_trades(instrument, &trades, seq, state, channels);
@@ -241,8 +244,8 @@ fn trades_snapshot(
     })
 }
 
-/// The last two candles: the present one, and the one that it may have completed. Older ones are available by
-/// HTTP.
+/// A snapshot of the last two candles: the current one, and the previous one, which may have just closed.
+/// Older candles are available over HTTP.
 fn candles_snapshot(
     instrument: InstrumentId,
     interval: Interval,
@@ -294,7 +297,7 @@ fn publish_candles(instrument: InstrumentId, seq: u64, state: &ExchangeState, ch
     }
 }
 
-/// Writes the ticker at the time of the call: it also changes without trades, as the day passes.
+/// A snapshot that computes the ticker on demand, because its 24-hour window moves even without trades.
 fn ticker_snapshot(instrument: InstrumentId, seq: u64, shared: &SharedState) -> SnapshotFn {
     let shared = shared.clone();
     Arc::new(move || {

@@ -1,5 +1,8 @@
-//! Cancel on disconnect for a WebSocket. When the connection ends, this node cancels the key's orders. While the client answers, the node
-//! keeps moving a deadline in the engine, which cancels them if the node itself dies.
+//! Cancel on disconnect for WebSockets.
+//!
+//! When the connection ends, this node cancels the API key's orders. To cover a crash of the node itself, it
+//! also arms a dead man's switch in the engine, and keeps extending the deadline while the client responds to
+//! pings.
 
 use crate::api::fields::Fields;
 use crate::api::trading::{self, Answer, Answered};
@@ -13,21 +16,23 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use wire::Nanos;
 
-/// The field of the request.
+/// The message field that requests cancel on disconnect.
 pub(super) const REQUEST: &str = "cancelOnDisconnect";
-/// The timeout in milliseconds if the request has none, the shortest one, and the longest. Any silent connection is closed then.
+/// The timeout if the request gives none. The allowed range follows; its maximum is the silence after which
+/// any connection is closed.
 const DEFAULT_TIMEOUT_MS: u64 = 10_000;
 const MIN_TIMEOUT_MS: u64 = 1_000;
 const MAX_TIMEOUT_MS: u64 = 40_000;
-/// Pings in one timeout. A deadline counts from the last pong, so a renewal can be late by half of the timeout.
+/// The number of pings per timeout. The deadline counts from the last pong, so four pings let a renewal be
+/// late by half the timeout.
 const PINGS: u32 = 4;
 
 static CONNECTIONS: AtomicU64 = AtomicU64::new(0);
 
-/// What a connection has asked for.
+/// A connection's cancel-on-disconnect setting.
 pub(super) struct CancelOnDisconnect {
     owner: Connection,
-    /// Whose orders are cancelled, and after which silence.
+    /// The trader whose orders will be cancelled, and the timeout. `None` while disabled.
     armed: Option<(Trader, Duration)>,
     renewal: Option<JoinHandle<()>>,
 }
@@ -37,12 +42,14 @@ impl CancelOnDisconnect {
         Self { owner: Connection(CONNECTIONS.fetch_add(1, Ordering::Relaxed)), armed: None, renewal: None }
     }
 
-    /// The interval of pings, and the silence after which the client counts as gone; `None` while it is off.
+    /// The ping interval, and the silence after which the client counts as disconnected. `None` while cancel
+    /// on disconnect is disabled.
     pub(super) fn timing(&self) -> Option<(Duration, Duration)> {
         self.armed.map(|(_, timeout)| (timeout / PINGS, timeout))
     }
 
-    /// Turns it on or off. Later requests of the connection wait until the engine has the deadline.
+    /// Enables or disables cancel on disconnect. The connection's later requests wait until the engine has
+    /// the deadline.
     pub(super) fn submit(
         &mut self,
         app: &Arc<App>,
@@ -74,7 +81,7 @@ impl CancelOnDisconnect {
         }))
     }
 
-    /// Moves the deadline. The client has been silent for this time.
+    /// Extends the engine's deadline. `silence` is the time since the client's last message.
     pub(super) fn renew(&mut self, app: &Arc<App>, silence: Duration) {
         let Some((trader, timeout)) = self.armed else { return };
         if self.renewal.as_ref().is_some_and(|renewal| !renewal.is_finished()) {
@@ -84,12 +91,13 @@ impl CancelOnDisconnect {
         let (deadline, app, owner) =
             (app.clock.now().saturating_add(Nanos(left)), Arc::clone(app), self.owner);
         self.renewal = Some(tokio::spawn(async move {
-            // Then the earlier deadline holds, and the next ping tries again.
+            // On failure the previous deadline stays in force, and the next ping retries.
             let _ = Deadlines::set(&app, trader, owner, Some(deadline)).await;
         }));
     }
 
-    /// Cancels the orders after the connection's last requests. If that fails, the deadline stays, and the engine cancels them.
+    /// Cancels the key's orders once the closed connection's remaining requests have finished. If that fails,
+    /// the deadline stays armed and the engine cancels them.
     pub(super) fn handle_end(&self, app: &Arc<App>, queue: &RequestQueue) {
         let Some((trader, _)) = self.armed else { return };
         let (app, owner) = (Arc::clone(app), self.owner);

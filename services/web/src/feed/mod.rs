@@ -45,16 +45,16 @@ pub(crate) enum Topic {
     Ticker(InstrumentId),
     /// The trading phases of all instruments.
     Phases,
-    /// The orders of a key or a participant. The updates stand in its log.
+    /// The orders of an API key or a participant. Updates are read from the owner's history log.
     Orders(Owner),
-    /// The accounts of the ledger of a participant. The updates stand in its log.
+    /// A participant's ledger postings. Updates are read from its history log.
     Postings(ParticipantId),
     Cluster,
     ClusterEvents,
 }
 
 impl Topic {
-    /// Whether the topic is the exchange's state, not that of its nodes.
+    /// Whether the topic carries exchange data, as opposed to the status of the cluster's nodes.
     pub(crate) const fn is_of_exchange(self) -> bool {
         !matches!(self, Self::Cluster | Self::ClusterEvents)
     }
@@ -67,10 +67,9 @@ pub(crate) struct Channels {
     /// Channels with new updates whose subscribers were not notified yet.
     updated: Mutex<Vec<Arc<Channel>>>,
     wakeup: Notify,
-    /// The memory for the updates of all channels.
+    /// The shared memory limit for the buffered updates of all channels.
     budget: Mutex<UpdateBudget>,
-    /// Whether the channels about the exchange have its present state. Those about the cluster always have
-    /// it.
+    /// Whether the channels with exchange data are up to date. The cluster status channels always are.
     current: Sender<bool>,
 }
 
@@ -105,17 +104,18 @@ impl Channels {
         self.notify(&channel);
     }
 
-    /// Whether the channels about the exchange have its present state.
+    /// Whether the channels with exchange data are up to date.
     pub(crate) fn is_current(&self) -> bool {
         *self.current.borrow()
     }
 
-    /// Sets whether they have it, and notifies all connections of a change.
+    /// Marks the channels with exchange data as up to date or stale, and notifies all connections of a
+    /// change.
     pub(crate) fn set_current(&self, current: bool) {
         self.current.send_if_modified(|known| std::mem::replace(known, current) != current);
     }
 
-    /// Observes these changes.
+    /// Returns a receiver that is notified when the channels become up to date or stale.
     pub(crate) fn watch_current(&self) -> Receiver<bool> {
         self.current.subscribe()
     }
@@ -131,8 +131,8 @@ impl Channels {
         self.wakeup.notify_one();
     }
 
-    /// Notifies subscribers forever. It runs as a task of its own, so that publishing does not pay for ten
-    /// thousand subscribers.
+    /// Wakes the subscribers of updated channels, forever. This is a separate task, so that the cost of
+    /// publishing does not grow with the number of subscribers.
     pub(crate) async fn notify_subscribers(self: Arc<Self>, seed: u64) {
         let mut random = SmallRng::seed_from_u64(seed);
         loop {

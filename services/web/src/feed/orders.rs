@@ -1,5 +1,5 @@
-//! The channel `orders`: every change of the orders of a key or a participant, and every execution. Its updates are read from their
-//! log, so a client can continue from any position, also at a node that has restarted meanwhile.
+//! The channel `orders`: every order change and execution of an API key or a participant. Updates are read
+//! from the owner's history log, so a client can resume from any position, even after the node has restarted.
 
 use crate::api::wallet::position::history_of;
 use crate::app::App;
@@ -17,13 +17,13 @@ const MAX_ORDERS: usize = 1_000;
 /// The executions in a snapshot.
 const SNAPSHOT_FILLS: u64 = 50;
 
-/// What a client has received of an owner's log.
+/// A subscriber's position in an owner's log of order updates.
 #[derive(Debug)]
 pub(super) struct OrderCursor {
     owner: Owner,
     /// The `seq` of the last message.
     seen: Option<u64>,
-    /// The number of the first record after `seen`, once it was searched.
+    /// The number of the first record after `seen`, cached after the first search.
     next: Option<u64>,
     is_snapshot_due: bool,
 }
@@ -33,7 +33,7 @@ impl OrderCursor {
         Self { owner, seen, next: None, is_snapshot_due: false }
     }
 
-    /// The client gets a snapshot once it has all updates.
+    /// Schedules a snapshot, to be sent once the client has received all updates.
     pub(super) fn request_snapshot(&mut self) {
         self.is_snapshot_due = true;
     }
@@ -47,10 +47,11 @@ impl OrderCursor {
         let (log, seen, logged_after) = {
             let state = app.state();
             let has_all = self.next == Some(state.history.end(key));
-            // A position after the node's is from another history.
+            // A position beyond this node's comes from a different history, so that client gets a snapshot.
             match self.seen.filter(|seen| *seen <= state.place.outbound.0) {
                 Some(seen) if !has_all => {
-                    // That of a participant begins with its first key.
+                    // A participant's log starts only when it gets its first API key, so never assume that it
+                    // is complete before its first record.
                     let logged_after =
                         if matches!(self.owner, Owner::Key(_)) { state.updates_after.0 } else { u64::MAX };
                     (state.history.log::<OrderUpdate>(key), seen, logged_after)
@@ -83,7 +84,8 @@ impl OrderCursor {
         Ok(vec![self.text(app, update(&updates, seen, seq, app))])
     }
 
-    /// A connection can have both subscriptions, so messages say whose they are.
+    /// Serializes a message, adding the history token and the scope. The scope is needed because one
+    /// connection can subscribe to both a key's and its participant's orders.
     fn text(&self, app: &App, mut message: Value) -> String {
         message["history"] = history_of(&app.state()).into();
         if let Owner::Participant(_) = self.owner {
@@ -114,7 +116,7 @@ impl OrderCursor {
     }
 }
 
-/// Each order as it stands after these changes, and each execution once.
+/// Conflates order updates into one message, with the latest state of each order and each execution once.
 fn update(updates: &[OrderUpdate], after: u64, seq: u64, app: &App) -> Value {
     let (mut orders, mut executions) = (BTreeMap::new(), BTreeMap::new());
     for update in updates {

@@ -1,4 +1,4 @@
-//! The sending half of a WebSocket, which the answers to orders and the updates of channels share.
+//! The sending half of a WebSocket, shared by trading responses and channel updates.
 
 use crate::api::Problem;
 use axum::extract::ws::{Message, WebSocket};
@@ -35,7 +35,8 @@ impl Outlet {
         self.send(Message::Text(json!({ "error": error_json(problem) }).to_string().into())).await
     }
 
-    /// Rejects a message. The answer repeats what names it, as far as the message is JSON.
+    /// Sends an error for a client's message. If the message is valid JSON, its identifying fields are echoed
+    /// so that the client can match the error.
     pub(super) async fn reject(&self, text: &str, problem: &Problem) -> Result<(), Disconnected> {
         let mut answer: Map<String, Value> = serde_json::from_str(text).unwrap_or_default();
         answer.retain(|name, _| {

@@ -1,4 +1,5 @@
-//! The channel `phases`: the trading phase of every instrument, so that one subscription shows each halt and auction.
+//! The channel `phases`: the trading phase of every instrument, so that one subscription shows each halt and
+//! auction.
 
 use super::channel::SnapshotFn;
 use super::{Channels, Topic};
@@ -18,7 +19,7 @@ struct InstrumentPhase {
     #[serde(serialize_with = "symbol_text")]
     symbol: Symbol,
     phase: Phase,
-    /// Why a call ends by itself, and when at the earliest.
+    /// The reason for an auction call that ends automatically, no sooner than `earliest_end`.
     reason: Option<CallReason>,
     earliest_end: Option<u64>,
 }
@@ -32,14 +33,14 @@ fn symbol_text<S: serde::Serializer>(symbol: &Symbol, to: S) -> Result<S::Ok, S:
 pub(super) struct PublishedPhases(BTreeMap<InstrumentId, InstrumentPhase>);
 
 impl PublishedPhases {
-    /// Restarts the channel with the present state.
+    /// Restarts the channel from the current state.
     pub(super) fn begin(&mut self, state: &ExchangeState, channels: &Channels) {
         self.record(state.orders.instruments().map(|instrument| instrument.terms.instrument), state);
         let seq = state.place.outbound.0;
         channels.restart(Topic::Phases, seq, self.snapshot(seq));
     }
 
-    /// Publishes the phases of these instruments, as far as they have changed.
+    /// Publishes any phase changes among these instruments.
     pub(super) fn publish(
         &mut self,
         instruments: impl Iterator<Item = InstrumentId>,
@@ -53,7 +54,7 @@ impl PublishedPhases {
         }
     }
 
-    /// Returns the phases that differ from the published ones.
+    /// Records the current phases of these instruments, and returns those that have changed.
     fn record(
         &mut self,
         instruments: impl Iterator<Item = InstrumentId>,

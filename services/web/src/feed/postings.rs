@@ -1,5 +1,5 @@
-//! The channel `postings`: every change in the accounts of a participant. Its updates are read from the participant's
-//! log, so a client can go on from any position that retention has left.
+//! The channel `postings`: every change in a participant's accounts. Updates are read from the participant's
+//! postings log, so a client can resume from any position that is still retained.
 
 use crate::api::wallet::answers::entry_views;
 use crate::api::wallet::position::history_of;
@@ -9,19 +9,20 @@ use serde_json::json;
 use std::io;
 use wire::{Outbound, ParticipantId};
 
-/// The most postings in one message, apart from those of the same moment.
+/// The most postings in one message. It can be exceeded, because postings at the same log position are never
+/// split.
 const MAX_POSTINGS: usize = 200;
 
 /// The next message for a client.
 pub(super) struct PostingUpdate {
     /// `None` if there is nothing new.
     pub(super) text: Option<String>,
-    /// The event up to which the client is informed then.
+    /// The client's position after this message.
     pub(super) seen: u64,
     pub(super) has_more: bool,
 }
 
-/// The changes behind event `seen`; the present position alone for a client that has seen nothing.
+/// The postings after event `seen`. A new subscriber gets only the current position.
 ///
 /// # Errors
 /// The log cannot be read.

@@ -1,5 +1,5 @@
-//! The subscriptions of a WebSocket client, and the updates that it is sent at its own pace. They have a task on the thread for reads, so
-//! that no number of listeners delays an order.
+//! Manages a WebSocket client's subscriptions, and sends it updates at its own pace. Each subscriber is a
+//! task on the read thread, so subscribers cannot delay orders however many there are.
 
 use super::channel::Channel;
 use super::orders::OrderCursor;
@@ -26,19 +26,20 @@ use wire::keys::Scopes;
 
 /// The most subscriptions of a connection.
 const MAX_SUBSCRIPTIONS: usize = 64;
-/// The pause of a connection that subscribes, or is sent private updates, faster than its rate.
+/// How long a connection pauses when it exceeds its rate limit for subscriptions or private updates.
 const PAUSE: Duration = Duration::from_millis(100);
-/// A key is sent so many updates for each request that it may make. They add up over its connections, which could otherwise multiply them.
+/// An API key's rate limit for private updates, as a multiple of its request rate. All its connections share
+/// the limit, so opening more does not raise it.
 pub(crate) const UPDATES_PER_REQUEST: u32 = 8;
-/// So many bytes count as one more update.
+/// A message counts as one extra update for each this many bytes.
 const BYTES_PER_UPDATE: usize = 4 << 10;
 
-/// A message about subscriptions.
+/// A client's subscribe or unsubscribe message.
 pub(super) struct SubscriptionRequest {
     pub(super) text: Utf8Bytes,
-    /// Whose rate it counts against.
+    /// The client whose rate limit is charged.
     pub(super) client: Client,
-    /// The connection's later messages wait for it.
+    /// Signals completion. The connection handles no further messages until then.
     pub(super) done: oneshot::Sender<()>,
 }
 
@@ -49,9 +50,9 @@ struct Subscription {
     seen: Option<u64>,
     /// Takes the place of `seen` in the channel `orders`.
     orders: Option<OrderCursor>,
-    /// The key of a private channel.
+    /// The API key that authorized the subscription, if the channel is private.
     trader: Option<Trader>,
-    /// The channel `postings` includes all changes of money.
+    /// Whether a `postings` subscription has `include=all`, and so covers all balance changes.
     has_all: bool,
 }
 
@@ -60,27 +61,27 @@ struct Subscription {
 enum ClientRequest {
     Subscribe {
         topic: Topic,
-        /// The last event that the client has seen, and the history in which it did.
+        /// The last event that the client has seen. `history` identifies the log history that it belongs to.
         seen: Option<u64>,
         history: Option<Token>,
-        /// The key of a private channel.
+        /// The API key that authorized the subscription, if the channel is private.
         trader: Option<Trader>,
         has_all: bool,
     },
     Unsubscribe(Topic),
-    /// A request about the exchange while its present state is unknown here, so that even its symbols cannot
-    /// be checked.
+    /// A request for exchange data that arrived while this node's state was stale, so that not even its
+    /// symbol can be validated.
     NotCurrent,
 }
 
-/// What a connection listens to.
+/// The subscriptions of one connection.
 pub(super) struct Subscriber {
     outlet: Outlet,
     wakeup: Arc<Notify>,
     subscriptions: Vec<Subscription>,
-    /// Requests that are carried out when the exchange's state is current again.
+    /// Requests that are deferred until this node's state is current again.
     postponed: Vec<(Utf8Bytes, Client)>,
-    /// Updates wait for the rate of their key.
+    /// Whether private updates are being held back by their API key's rate limit.
     is_paused: bool,
 }
 
@@ -117,19 +118,21 @@ impl Subscriber {
                 }
                 () = self.wakeup.notified(), if !self.is_paused => self.send_updates(&app).await?,
                 () = sleep(PAUSE), if self.is_paused => self.send_updates(&app).await?,
-                // The sender outlives all connections.
+                // This cannot fail, because the sender outlives all connections.
                 Ok(()) = current.changed() => self.handle_current_changed(&app).await?,
             }
         }
     }
 
-    /// The exchange's state has become current or outdated.
+    /// Tells the client that this node's state has become stale, or resumes its subscriptions once the state
+    /// is current again.
     async fn handle_current_changed(&mut self, app: &App) -> Result<(), Disconnected> {
         if !app.channels.is_current() {
             let listens = self.subscriptions.iter().any(|subscription| subscription.topic.is_of_exchange());
             return if listens { self.outlet.send_error(&not_current(app)).await } else { Ok(()) };
         }
-        // Clients that saw the old state get a snapshot, so that they know the valid state. Logs lose nothing by that.
+        // Resynchronize the client with snapshots. The log-backed channels `orders` and `postings` keep their
+        // position, so they lose no updates.
         for subscription in &mut self.subscriptions {
             if let Some(orders) = &mut subscription.orders {
                 orders.request_snapshot();
@@ -144,8 +147,8 @@ impl Subscriber {
         self.send_updates(app).await
     }
 
-    /// Sends all updates. A slow client gets the newest state, not everything in between. Nothing is sent
-    /// about the exchange while its present state is unknown here.
+    /// Sends the pending updates of all subscriptions. A slow client may get a snapshot instead of the
+    /// updates that it missed. No exchange data is sent while this node's state is stale.
     async fn send_updates(&mut self, app: &App) -> Result<(), Disconnected> {
         let current = app.channels.is_current();
         self.end_invalid_subscriptions(app).await?;
@@ -190,7 +193,8 @@ impl Subscriber {
         Ok(())
     }
 
-    /// Sends messages of the channel `orders`. Further ones follow after the client's requests were handled.
+    /// Sends messages of the channel `orders`, and schedules another wakeup for the rest, so that the
+    /// client's requests are handled in between.
     async fn send_orders(
         &self,
         app: &App,
@@ -209,8 +213,8 @@ impl Subscriber {
         }
     }
 
-    /// Sends the next postings. A client that has missed many gets them one message after another, and its requests are
-    /// handled in between.
+    /// Sends the next postings. A client that has missed many gets them one message after another, and its
+    /// requests are handled in between.
     async fn send_postings(
         &mut self,
         app: &App,
@@ -233,7 +237,7 @@ impl Subscriber {
         }
     }
 
-    /// Sends an update of the private channel at this place, and counts it.
+    /// Sends an update for the private subscription at index `at`, and charges it to the key's rate limit.
     async fn send_private(&self, app: &App, at: usize, text: String) -> Result<(), Disconnected> {
         if let Some(trader) = self.subscriptions[at].trader {
             let cost = u32::try_from(1 + text.len() / BYTES_PER_UPDATE).unwrap_or(u32::MAX);
@@ -248,11 +252,13 @@ impl Subscriber {
         text: &Utf8Bytes,
         client: Client,
     ) -> Result<(), Disconnected> {
-        // Each subscription costs a snapshot. A client that subscribes to many channels at once is slowed down, and loses none.
+        // Each subscription costs a snapshot, so it is rate-limited. Throttle a burst of subscriptions
+        // instead of rejecting them.
         while app.reads.acquire(app.clock.now(), client, 1).is_err() {
             sleep(PAUSE).await;
         }
-        // A subscription includes what was answered before. If that does not arrive, the state is outdated.
+        // Read your writes: wait until the state reflects earlier responses. If their events do not arrive,
+        // the state is stale.
         AnsweredOrders::arrived(app).await;
         let request = match parse_request(app, text) {
             Ok(request) => check_position(app, request).await.map(|()| request),
@@ -298,14 +304,15 @@ impl Subscriber {
     }
 }
 
-/// Checks the position at which a private channel is to continue.
+/// Validates the position from which a client wants to resume a private channel.
 async fn check_position(app: &App, request: ClientRequest) -> Result<(), Problem> {
     let ClientRequest::Subscribe { topic, seen: Some(seen), history, trader: Some(trader), .. } = request
     else {
         return Ok(());
     };
     if matches!(topic, Topic::Orders(_)) && history.is_none() {
-        // The client may come from a node that is some milliseconds ahead. Otherwise it gets a snapshot.
+        // The client may come from a node that is a few milliseconds ahead, so wait briefly. If this node
+        // does not reach the position, the client gets a snapshot.
         wait_for(app, |state| (state.place.outbound.0 >= seen).then_some(())).await;
         return Ok(());
     }
@@ -338,7 +345,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
     let mut fields = Fields::of_body(text.as_bytes())?;
     let (listens, leaves) = (fields.word("subscribe", &CHANNELS)?, fields.word("unsubscribe", &CHANNELS)?);
     let channel = Fields::required("subscribe", listens.or(leaves))?;
-    // Only a rejection repeats it.
+    // Accept and discard `request`, which is echoed only in rejections.
     fields.text("request")?;
     let seen = fields.number("after", 0..=u64::MAX)?;
     let (mut trader, mut history, mut has_all) = (None, None, false);

@@ -1,16 +1,18 @@
-//! Limits the memory for the updates of all channels. There is a dozen of channels for each traded instrument, and each keeps some
-//! hundred updates, so without a common limit thousands of instruments would take gigabytes.
+//! A shared memory limit for the buffered updates of all channels. Each instrument has a dozen channels that
+//! each buffer a few hundred updates, so thousands of instruments would otherwise take gigabytes.
 
 use super::channel::Channel;
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
-/// The most bytes of updates. Of more, the oldest are dropped, and clients that have missed those get a snapshot.
+/// The most bytes of buffered updates. Beyond this the oldest are evicted, and clients that missed them get a
+/// snapshot.
 const MAX_LEN: usize = 64 << 20;
-/// What an update takes besides its text.
+/// The bytes counted for each update in addition to its text.
 const OVERHEAD: usize = 160;
 
-/// The kept updates of all channels, the oldest first. Some may have been dropped by their channel.
+/// Tracks the buffered updates of all channels, oldest first. A channel may already have evicted some of
+/// them.
 #[derive(Default)]
 pub(super) struct UpdateBudget {
     updates: VecDeque<(Weak<Channel>, u64, usize)>,
@@ -18,7 +20,7 @@ pub(super) struct UpdateBudget {
 }
 
 impl UpdateBudget {
-    /// A channel has published the update of event `seq` with a text of this length.
+    /// Accounts for a newly published update, and evicts the oldest ones if the budget is exceeded.
     pub(super) fn add(&mut self, channel: &Arc<Channel>, seq: u64, bytes: usize) {
         self.add_within(MAX_LEN, channel, seq, bytes);
     }

@@ -1,4 +1,8 @@
-//! A WebSocket client: its connection and its orders. What is about subscriptions goes to its [`Subscriber`].
+//! Serves one WebSocket connection: keepalives and trading requests.
+//!
+//! Each trading request runs as its own task, so responses can arrive out of order, but requests for the same
+//! order take effect in arrival order. Subscription messages go to the connection's [`Subscriber`], which
+//! runs on the read thread.
 
 use super::disconnect::{self, CancelOnDisconnect};
 use super::outlet::{Disconnected, Outlet};
@@ -22,14 +26,14 @@ use tokio::time::{Instant, sleep, timeout};
 use wire::keys::Scopes;
 
 const PING_INTERVAL: Duration = Duration::from_secs(20);
-/// The time in which a client must answer the end of the connection.
+/// The time limit for the closing handshake.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The most requests for orders that may be in progress.
+/// The most trading requests that one connection may have in progress.
 const MAX_REQUESTS: usize = 64;
 
 /// Why a connection ends.
 enum End {
-    /// The client closes it, and waits for the answer.
+    /// The client sent a close frame and is waiting for the reply.
     Closed,
     /// A message was too long.
     TooLong,
@@ -48,7 +52,8 @@ struct Client {
     outlet: Outlet,
     address: IpAddr,
     subscriber: Sender<Box<SubscriptionRequest>>,
-    /// Where the answers to requests for orders are sent, and the owner of the last token.
+    /// Carries the responses of trading tasks back to the connection. `trader` is the owner of the last token
+    /// that the client sent.
     answers: Sender<String>,
     trader: Option<Trader>,
     queue: RequestQueue,
@@ -86,14 +91,15 @@ impl Client {
     async fn close(&mut self, end: End) {
         match end {
             End::Disconnected => {}
-            // The answer to the client's close frame is sent with the next read.
+            // Keep reading: the library sends its reply to the close frame during the next read.
             End::Closed => while self.incoming.next().await.is_some_and(|message| message.is_ok()) {},
             End::TooLong => {
                 let reason = format!("a message has {MAX_MESSAGE_LEN} bytes at most").into();
                 let frame = CloseFrame { code: close_code::SIZE, reason };
                 if self.outlet.send(Message::Close(Some(frame))).await.is_ok() {
                     while self.incoming.next().await.is_some_and(|message| message.is_ok()) {}
-                    // Unread bytes make the system drop what the client has not received.
+                    // Linger. Closing a socket with unread input resets it, which could discard the close
+                    // frame before the client receives it.
                     sleep(CLOSE_TIMEOUT).await;
                 }
             }
@@ -123,7 +129,7 @@ impl Client {
                         Some(Ok(_)) => {}
                     }
                 }
-                // This task has a sender itself.
+                // The channel never closes, because this task holds a sender itself.
                 Some(answer) = answered.recv() => self.outlet.send(Message::Text(answer.into())).await?,
                 () = &mut ping => {
                     if received_at.elapsed() > max_silence {
@@ -137,21 +143,22 @@ impl Client {
         }
     }
 
-    /// Handles a request for orders, or one for subscriptions.
+    /// Dispatches a message as a trading request or a subscription request.
     async fn handle_message(&mut self, app: &Arc<App>, text: &Utf8Bytes) -> Result<(), Disconnected> {
         match self.start_trading(app, text) {
             Ok(true) => Ok(()),
             Ok(false) => self.handle_subscription(text).await,
             Err(problem) => {
-                // No rate limits what is rejected, so other connections go first.
+                // Rejected messages are not rate-limited, so yield to keep a flood of them from starving
+                // other connections.
                 tokio::task::yield_now().await;
                 self.outlet.reject(text, &problem).await
             }
         }
     }
 
-    /// Begins to carry out a request for orders. The answer is sent when it is there, so that requests about
-    /// different orders do not wait for each other. Returns false for any other request.
+    /// Starts a trading request in its own task, so that requests for different orders do not wait for each
+    /// other. Returns false if the message is not a trading request.
     fn start_trading(&mut self, app: &Arc<App>, text: &str) -> Result<bool, Problem> {
         let mut fields = Fields::of_body(text.as_bytes())?;
         let is_for_disconnect = fields.has(disconnect::REQUEST);
@@ -175,7 +182,7 @@ impl Client {
         } else {
             trading::submit(app, &self.queue, trader, fields).right_future()
         };
-        // A task is moved several times before it runs.
+        // Box the future, because spawning moves it several times.
         let executed = Box::pin(executed);
         tokio::spawn(async move {
             permit.send(answer_text(request, executed.await.into()));
@@ -183,7 +190,8 @@ impl Client {
         Ok(true)
     }
 
-    /// Returns when the subscriber has answered, so that a snapshot comes before the effects of later orders.
+    /// Forwards a message to the subscriber and waits until it is handled, so that the snapshot precedes the
+    /// effects of later orders.
     async fn handle_subscription(&mut self, text: &Utf8Bytes) -> Result<(), Disconnected> {
         let client = self.trader.map_or(rate_limit::Client::Address(self.address), Trader::client);
         let (done, answered) = oneshot::channel();
@@ -193,7 +201,7 @@ impl Client {
     }
 }
 
-/// The answer to a request for orders.
+/// Serializes the response to a trading request.
 fn answer_text(request: Option<String>, result: BatchResult) -> String {
     #[derive(Serialize)]
     struct Answer {
@@ -212,7 +220,7 @@ fn answer_text(request: Option<String>, result: BatchResult) -> String {
 
 /// Whether a message was not read because of its length.
 fn is_too_long(error: &axum::Error) -> bool {
-    // The library has no type for that here. It begins all such errors in this way.
+    // axum exposes no error type for this, so match the text that all such errors contain.
     error.to_string().contains("too long")
 }
 

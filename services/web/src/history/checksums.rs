@@ -1,7 +1,9 @@
-//! Checksums of the files that only grow, so that damage is an error and never an answer.
+//! Checksums for the append-only history files, so that corruption causes an error and never a wrong
+//! response.
 //!
-//! A file keeps its bytes and offsets. A second file beside it has a CRC-32 for each complete block. Those of the last blocks are a part of
-//! the state, which so tells its own files from those of another history.
+//! The data file's layout is unaffected: a sidecar file holds a CRC-32 for each complete block. The checksums
+//! of the last complete block and of the partial tail are part of the node's state, which can thereby tell
+//! its own files from those of a different history.
 
 use market::archived;
 use std::collections::BTreeSet;
@@ -12,10 +14,10 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The bytes that have one checksum.
+/// The number of bytes covered by one checksum.
 pub(crate) const BLOCK_LEN: u64 = 4 << 10;
 const SUM_LEN: u64 = 4;
-/// Begins the name of a file of checksums. The digit is the version of its format.
+/// The file name prefix of a checksum sidecar. The digit is the format version.
 const PREFIX: &str = "crc1-";
 /// The error of a disk that cannot read a sector.
 const EIO: i32 = 5;
@@ -24,7 +26,8 @@ fn sums_path(path: &Path) -> PathBuf {
     path.with_file_name(format!("{PREFIX}{}", path.file_name().unwrap_or_default().display()))
 }
 
-/// A block's checksum begins with its number, so that one in another place does not pass.
+/// Continues a CRC-32. Each block's CRC is seeded with the block number, so a misplaced block fails the
+/// check.
 fn sum(initial: u32, bytes: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new_with_initial(initial);
     hasher.update(bytes);
@@ -37,14 +40,15 @@ pub(crate) fn move_file(from: &Path, to: &Path) -> io::Result<()> {
     std::fs::rename(sums_path(from), sums_path(to))
 }
 
-/// What the state knows of a file.
+/// A file's checksummed range and its final checksums, as stored in the node's state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Checksums {
-    /// The bytes before this offset have none: they are missing, or an earlier release has written them.
+    /// The offset at which checksums start. Earlier bytes are missing, or were written by a release without
+    /// checksums.
     pub(crate) begin: u64,
     /// The length of the file.
     pub(crate) end: u64,
-    /// Of the last complete block, and of the bytes behind it.
+    /// The CRC of the last complete block. `rest` is the running CRC of the bytes after it.
     last_block: u32,
     rest: u32,
 }
@@ -52,7 +56,7 @@ pub(crate) struct Checksums {
 persist::persist!(Checksums { begin, end, last_block, rest });
 
 impl Checksums {
-    /// Of a file with so many bytes that have none.
+    /// The checksum state for a file whose first `offset` bytes have no checksums.
     pub(crate) const fn starting_at(offset: u64) -> Self {
         Self { begin: offset, end: offset, last_block: 0, rest: (offset / BLOCK_LEN) as u32 }
     }
@@ -94,7 +98,7 @@ impl DamagedFiles {
     }
 }
 
-/// The answer depends on bytes that are damaged.
+/// The error for a read that hit corrupt data.
 #[derive(Debug, thiserror::Error)]
 #[error("that part of the history is damaged")]
 pub(crate) struct Damaged;
@@ -105,21 +109,22 @@ impl Damaged {
     }
 }
 
-/// A file as it is at one moment. Reading needs no lock.
+/// A point-in-time view of a checksummed file, which can be read without the state lock.
 #[derive(Clone, Debug)]
 pub(crate) struct CheckedFile {
     pub(crate) path: PathBuf,
     pub(crate) checksums: Checksums,
-    /// Whether `[archive] history` may remove its beginning.
+    /// Whether retention may remove the start of the file.
     pub(crate) has_retention: bool,
     pub(crate) damaged: DamagedFiles,
 }
 
 impl CheckedFile {
-    /// Reads bytes that the file has.
+    /// Reads and verifies a byte range, which must lie within the file.
     ///
     /// # Errors
-    /// [`Damaged`], after which the file is among the damaged ones; or it cannot be read at the moment.
+    /// [`Damaged`] if the data is corrupt, which also marks the file for a rebuild. Other I/O errors are
+    /// passed on.
     pub(crate) fn read(&self, range: Range<u64>) -> io::Result<Vec<u8>> {
         self.read_blocks(range.clone()).map_err(|error| {
             let is_damage = match error.kind() {
@@ -131,7 +136,7 @@ impl CheckedFile {
         })
     }
 
-    /// Has the file rebuilt from the events, and returns the error for its reader.
+    /// Marks the file for a rebuild from the events, and returns the error for the reader.
     pub(super) fn report_damage(&self, near: u64, error: &dyn std::fmt::Display) -> io::Error {
         if self.damaged.paths().insert(self.path.clone()) {
             tracing::warn!(file = %self.path.display(), near, %error, "a file of the history is damaged, and will be replaced");
@@ -145,7 +150,8 @@ impl CheckedFile {
         self.checksums.begin.max(removed.unwrap_or(0))..self.checksums.end
     }
 
-    /// Whether it is the file that these checksums were made of, though it may be damaged; `None` if they cannot tell.
+    /// Whether the file on disk is the one that these checksums describe, even if it is damaged. Returns
+    /// `None` if there is no complete checksummed block to compare.
     pub(super) fn is_recognized(&self) -> Option<bool> {
         let Checksums { begin, end, last_block, .. } = self.checksums;
         let block = (end / BLOCK_LEN).checked_sub(1).filter(|block| *block >= begin / BLOCK_LEN)?;
@@ -154,7 +160,7 @@ impl CheckedFile {
         Some(self.path.exists() && (is_listed || self.read_blocks(last_byte..last_byte + 1).is_ok()))
     }
 
-    /// Reads the whole blocks around the bytes, and compares them.
+    /// Reads and verifies all blocks that overlap `wanted`, and returns just the wanted bytes.
     fn read_blocks(&self, wanted: Range<u64>) -> io::Result<Vec<u8>> {
         let Checksums { begin, end, last_block, rest } = self.checksums;
         let blocks = wanted.start.max(begin) / BLOCK_LEN..wanted.end.div_ceil(BLOCK_LEN);
@@ -214,7 +220,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         for seed in 0..200 {
             let (mut random, path) = (SmallRng::seed_from_u64(seed), directory.path().join(seed.to_string()));
-            // Lengths near the borders of blocks are the likely ones.
+            // Choose lengths close to block boundaries.
             let mut length =
                 || (random.random_range(0..3) * BLOCK_LEN + random.random_range(0..4)).saturating_sub(2);
             let (begin, parts) = (length(), [length(), length(), length() + 1]);

@@ -1,5 +1,5 @@
-//! Finds the records that a node lacks after it has begun with a checkpoint, and fills them in from a history that was rebuilt. Files that
-//! are damaged, or have no checksums, are replaced in the same way.
+//! Detects the history records that a node lacks after starting from a checkpoint, and fills them in from a
+//! rebuilt history. Files that are damaged or have no checksums are replaced in the same way.
 
 use super::{BATCH_LEN, CheckedFile, Checksums, History, LogKey, RecordLog, move_file};
 use market::archived;
@@ -8,20 +8,22 @@ use std::io;
 use twox_hash::XxHash3_64;
 use wire::Outbound;
 
-/// The bytes at the end of a file of release 0.2 whose hash its checkpoint has.
+/// Checkpoints of release 0.2 identify each file by a hash of this many trailing bytes.
 const TAIL_LEN: usize = 256;
 
-/// The number of lacking records where that is not known.
+/// The placeholder for the number of missing records when that number is unknown.
 pub(super) const UNKNOWN_GAP: u64 = 1;
 
-/// Whether a file has the records from this offset on that the checkpoint counts on. Damage in them is found when they are read.
+/// Whether a file holds the records that the checkpoint expects, from offset `begin` on. Only the two ends
+/// are checked; corruption in between is found on reading.
 fn is_present(file: &CheckedFile, begin: u64, tail: Option<u64>) -> bool {
     let (path, end) = (&file.path, file.checksums.end);
     let read = |from: u64| {
         let mut bytes = [0; TAIL_LEN];
         archived::read(path, &mut bytes, from).ok().map(|()| bytes)
     };
-    // The file of a node that has begun with a later checkpoint has zeros there. So has one that retention has shortened.
+    // Zeros at `begin` mean that the file comes from a node that started at a later checkpoint. Retention
+    // also leaves zeros, so skip the test where it applies.
     let has_beginning = file.has_retention
         || file.checksums.begin <= begin
         || read(begin).is_some_and(|bytes| bytes[..8] != [0; 8]);
@@ -39,12 +41,12 @@ fn is_unchecked(key: LogKey, log: &RecordLog) -> bool {
 }
 
 impl History {
-    /// Those of the logs that have a file.
+    /// The checksum state of each log that has a file.
     pub(crate) fn checksums(&self) -> BTreeMap<LogKey, Checksums> {
         self.logs.iter().filter(|(_, log)| log.written > 0).map(|(key, log)| (*key, log.checksums)).collect()
     }
 
-    /// Takes those of a checkpoint. Released ones have none.
+    /// Restores the logs' checksum state from a checkpoint. Checkpoints of earlier releases have none.
     pub(crate) fn set_checksums(&mut self, all: &BTreeMap<LogKey, Checksums>) {
         for (key, log) in &mut self.logs {
             log.checksums =
@@ -52,8 +54,8 @@ impl History {
         }
     }
 
-    /// After a start with the checkpoint of this event: leaves out the records that a file does not have, so that all others keep their
-    /// numbers.
+    /// After loading a checkpoint, marks records as missing if their file is absent or does not match. All
+    /// other records keep their numbers. `checkpoint` is the checkpoint's last event.
     pub(crate) fn leave_out_missing(&mut self, checkpoint: Outbound) {
         for key in self.logs.keys().copied().collect::<Vec<_>>() {
             let (file, tail) = (self.file(key), self.tails.get(&key).copied());
@@ -73,7 +75,8 @@ impl History {
         }
     }
 
-    /// A log is kept only from the checkpoint of this event on, and may lack earlier records.
+    /// Starts a log that the checkpoint does not cover, and marks its records up to event `checkpoint` as
+    /// possibly missing.
     pub(crate) fn begin_late(&mut self, key: LogKey, checkpoint: Outbound) {
         self.logs.entry(key).or_insert_with(|| RecordLog::starting_at(key, UNKNOWN_GAP));
         self.missing_until = checkpoint;
@@ -83,25 +86,28 @@ impl History {
         !self.damaged.is_empty()
     }
 
-    /// Whether it has records that an earlier release has written.
+    /// Whether any log has records that an earlier release wrote without checksums.
     pub(crate) fn has_unchecked_files(&self) -> bool {
         self.logs.iter().any(|(key, log)| is_unchecked(*key, log))
     }
 
-    /// Whether records are lacking. Updates of orders do not count: their channel sends a snapshot instead.
+    /// Whether any log is missing records. Order updates do not count, because their channel falls back to a
+    /// snapshot.
     pub(crate) fn has_gaps(&self) -> bool {
         self.logs.iter().any(|(key, log)| log.first > 0 && !matches!(key, LogKey::OrderUpdates(_)))
     }
 
-    /// Replaces the ledger's logs, and all that are in doubt, by those of a history that has applied the same events from the first one on.
+    /// Adopts logs from `rebuilt`, which must have replayed all events up to the same position. The ledger's
+    /// logs are always replaced; others only if they are incomplete, damaged or lack checksums.
     ///
     /// # Errors
-    /// A file cannot be moved. Then the files of this history must not be used any more.
+    /// A file cannot be moved. This history's files must not be used after that.
     pub(crate) fn fill_from(&mut self, mut rebuilt: Self, position: Outbound) -> io::Result<()> {
         let (Some(from), Some(to)) = (rebuilt.directory.clone(), self.directory.clone()) else {
             return Err(io::Error::other("the history cannot be written"));
         };
-        // Readers of the former files go on reporting to the former list.
+        // Start a new damage list. Readers of the old files keep reporting to the old one, so they cannot
+        // mark the new files.
         let damaged = std::mem::take(&mut self.damaged);
         for key in self.logs.keys().chain(rebuilt.logs.keys()).copied().collect::<BTreeSet<_>>() {
             let path = to.join(key.file_name());
@@ -110,7 +116,8 @@ impl History {
             if !is_in_doubt && !matches!(key, LogKey::Postings(_) | LogKey::Details) {
                 continue;
             }
-            // Subscriptions continue by the number of a record. Without the records they get a snapshot.
+            // Subscribers track record numbers, so do not adopt a log that is numbered differently. Drop
+            // suspect records instead; subscribers that need them get a snapshot.
             if matches!(key, LogKey::OrderUpdates(_)) && self.end(key) != rebuilt.end(key) {
                 let log = self.logs.entry(key).or_default();
                 if damaged.contains(&path) || is_unchecked(key, log) {

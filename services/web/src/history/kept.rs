@@ -1,8 +1,10 @@
-//! The records that outlive the removal of a log's beginning, because questions about the present need them.
+//! Records that survive when retention removes the start of a log, because queries about the retained period
+//! still need them.
 //!
-//! They are in a file beside the log, in the order of their numbers. An entry is a record's number, the reasons to
-//! keep it, the record and a CRC-32. The last entry is the *anchor*: a copy of the first record that stayed in the
-//! log. The file counts only while the log has that same record, so the file of another history is ignored.
+//! They are stored in a sidecar file, sorted by record number. An entry consists of the record's number, the
+//! reasons for keeping it, the record and a CRC-32. The last entry is the *anchor*: a copy of the first
+//! record that remained in the log. The sidecar is valid only while the log contains that same record, so a
+//! sidecar from a different history is ignored.
 
 use super::{CheckedFile, LogView, Record, view};
 use market::archived;
@@ -12,18 +14,20 @@ use std::marker::PhantomData;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
-/// Begins the name of the file. The digit is the version of its format.
+/// The file name prefix of the sidecar. The digit is the format version.
 const PREFIX: &str = "kept1-";
-/// Marks the anchor. Without it, a file that was cut off between two entries would pass for a whole one.
+/// The flag that marks the anchor entry. Without it, a file truncated at an entry boundary would look
+/// complete.
 const ANCHOR: u8 = 0x80;
-/// In the anchor: every removed record was examined. Releases up to 0.3 removed records without keeping any.
+/// An anchor flag: every removed record was considered for keeping. Releases up to 0.3 removed records
+/// without keeping any.
 const COMPLETE: u8 = 1;
 
-/// An entry of the file.
+/// A record that was kept from the removed part of a log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Kept<R> {
     pub(crate) number: u64,
-    /// Up to seven flags that the owner of the log defines.
+    /// Why the record was kept: up to seven flags, defined by the code that trims the log.
     pub(crate) reasons: u8,
     pub(crate) record: R,
 }
@@ -51,23 +55,23 @@ fn path_beside(log: &CheckedFile) -> PathBuf {
     log.path.with_file_name(format!("{PREFIX}{}", log.path.file_name().unwrap_or_default().display()))
 }
 
-/// The open file of one log.
+/// An open file of one log's kept records.
 #[derive(Debug)]
 pub(crate) struct KeptRecords<'a, R> {
     log: &'a CheckedFile,
     file: File,
     /// The number of entries before the anchor.
     pub(crate) count: u64,
-    /// The records before this number were examined.
+    /// The number of the anchor record. Retention has processed the records before it.
     pub(crate) anchor: u64,
-    /// Whether no record was removed without being examined.
+    /// Whether every removed record was considered for keeping.
     pub(crate) is_complete: bool,
     record: PhantomData<R>,
 }
 
 impl<'a, R: Record> KeptRecords<'a, R> {
-    /// Opens the file with the records that retention has kept from the removed part of this log. Returns `None`
-    /// if retention has removed nothing, or has kept nothing.
+    /// Opens the file with the records that retention has kept from the removed part of this log. Returns
+    /// `None` if retention has removed nothing, or has kept nothing.
     pub(crate) fn of(view: &'a LogView<R>) -> io::Result<Option<Self>> {
         let Some(log) = view.file.as_ref().filter(|_| view.begin() > view.first) else { return Ok(None) };
         let file = match File::open(path_beside(log)) {
@@ -81,7 +85,8 @@ impl<'a, R: Record> KeptRecords<'a, R> {
         Ok(belongs_to_log.then_some(Self { anchor, is_complete: reasons & COMPLETE != 0, ..kept }))
     }
 
-    /// Reads an entry. Damage has the whole log rebuilt, after which retention writes this file anew.
+    /// Reads an entry. Corruption triggers a rebuild of the whole log, after which retention rewrites this
+    /// file.
     pub(crate) fn entry(&self, index: u64) -> io::Result<Kept<R>> {
         let (mut bytes, offset) = (vec![0; Kept::<R>::LEN], index * Kept::<R>::LEN as u64);
         let entry = self.file.read_exact_at(&mut bytes, offset).ok().and_then(|()| Kept::decode(&bytes));
@@ -106,14 +111,16 @@ impl<'a, R: Record> KeptRecords<'a, R> {
 }
 
 impl<R: Record> LogView<R> {
-    /// The latest record up to `number` with which the file can begin. Only whole blocks can be removed.
+    /// The highest record number up to `number` at which the trimmed file can start, given that only whole
+    /// blocks can be removed.
     pub(crate) fn possible_beginning(&self, number: u64) -> u64 {
         let len = size_of::<R>() as u64;
         (number.min(self.written.saturating_sub(1)) * len / archived::BLOCK_LEN * archived::BLOCK_LEN)
             .div_ceil(len)
     }
 
-    /// Removes the records before `anchor`, once `entries` are safely on disk in place of the earlier ones.
+    /// Durably replaces the kept records with `entries`, and only then removes the log's records before
+    /// `anchor`.
     pub(crate) fn remove_all_but(
         &self,
         entries: impl Iterator<Item = io::Result<Kept<R>>>,

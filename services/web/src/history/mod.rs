@@ -1,9 +1,11 @@
-//! The past: trades and candles that no longer fit in memory, and for owners of API keys their finished orders,
-//! executions, and movements of money and shares.
+//! The node's history: public trades and candles and, for the owners of API keys, finished orders,
+//! executions, postings, and movements of money and shares.
 //!
-//! Everything here is a function of the events. It stands in files below the node's data directory, one for each
-//! [`LogKey`]. After a restart the events are applied again from event 1 on and yield the same bytes, so the files
-//! need no recovery, and can be removed. Every read is checked, and a damaged file is rebuilt (`crate::rebuild`).
+//! Each [`LogKey`] has an append-only log of fixed-size records, stored as a file under the node's data
+//! directory. The logs are a deterministic function of the events. After a restart, replaying the events from
+//! the checkpoint, or from event 1 without one, yields the same bytes. The files therefore need no crash
+//! recovery and can be deleted. Reads are verified against checksums, and a damaged file is rebuilt
+//! (`crate::rebuild`).
 
 mod checksums;
 mod gaps;
@@ -26,12 +28,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use wire::{InstrumentId, Nanos, Outbound, ParticipantId, SessionId};
 
-/// Bytes of a log that are written at once.
+/// A log is flushed to its file once it has buffered this many bytes.
 const BATCH_LEN: usize = 4 << 10;
-/// Bytes of a log that are kept without a directory. Beyond that the older half is dropped.
+/// The most bytes of a log kept in memory if there is no history directory. At this size, the older half is
+/// dropped.
 const MAX_MEMORY_LEN: usize = 256 << 10;
 
-/// Whose orders these are.
+/// The scope of an order history: one API key or a whole participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Owner {
     /// An API key, by its session.
@@ -49,31 +52,34 @@ impl std::fmt::Display for Owner {
     }
 }
 
-/// What a log holds.
+/// Identifies a history log by its content and owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum LogKey {
     /// The public trades of an instrument.
     Trades(InstrumentId),
-    /// Its candles that are no longer in memory.
+    /// An instrument's candles that have been evicted from memory.
     Candles(InstrumentId, Resolution),
     /// Finished orders.
     Orders(Owner),
     Executions(Owner),
     /// Every change of an order, for the channel `orders`.
     OrderUpdates(Owner),
-    /// The movements in the numbered accounts of a participant. Clients have their numbers as ids, so they keep a log of their own.
+    /// The movements in a participant's configured (numbered) accounts. This stays a separate log because
+    /// clients use its record numbers as ids.
     Movements(ParticipantId),
-    /// The postings in its accounts of the ledger.
+    /// A participant's ledger postings.
     Postings(ParticipantId),
-    /// All changes of its accounts that are no postings; see [`Statement`](crate::wallet::Statement).
+    /// The changes to a participant's accounts that are not postings; see
+    /// [`Statement`](crate::wallet::Statement).
     FurtherEntries(ParticipantId),
-    /// Postings in the shorter layout of release 0.1. They are converted when a checkpoint of that release is read.
+    /// Postings in the shorter layout of release 0.1. They are converted when a checkpoint of that release is
+    /// read.
     ShortPostings(ParticipantId),
-    /// The bytes that postings refer to, such as metadata.
+    /// Variable-length data that postings refer to, such as metadata.
     Details,
     /// [`AuditRecord`](crate::directory::AuditRecord)s.
     Audit,
-    /// The client order ids that 20 bytes cannot hold.
+    /// The full strings of client order ids that do not fit in 20 bytes.
     OrderIds,
 }
 
@@ -81,7 +87,7 @@ impl LogKey {
     fn file_name(self) -> String {
         match self {
             Self::Trades(instrument) => format!("trades-{instrument}"),
-            // Names on some file systems do not distinguish 1m and 1M.
+            // `1m` and `1M` would collide on a case-insensitive file system.
             Self::Candles(instrument, Resolution::Month) => format!("candles-{instrument}-month"),
             Self::Candles(instrument, resolution) => format!("candles-{instrument}-{resolution}"),
             Self::Orders(owner) => format!("orders-{owner}"),
@@ -98,19 +104,20 @@ impl LogKey {
     }
 }
 
-/// Records of one kind, numbered from 0 on. The last ones are in memory.
+/// An append-only log of one kind of record, numbered from 0. The newest records are buffered in memory.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecordLog {
     /// The number of records before those in memory.
     pub(crate) written: u64,
-    /// The first one that the file has. Those before are in the files of the node whose checkpoint this one began with.
+    /// The first record that the file contains. Earlier ones are missing, for example because this node
+    /// started from another node's checkpoint.
     pub(crate) first: u64,
     pub(crate) recent: Vec<u8>,
     pub(crate) checksums: Checksums,
 }
 
 impl RecordLog {
-    /// One whose file lacks so many records.
+    /// Creates a log whose first `first` records are missing.
     pub(crate) fn starting_at(key: LogKey, first: u64) -> Self {
         Self {
             written: first,
@@ -121,23 +128,25 @@ impl RecordLog {
     }
 }
 
-/// All logs.
+/// All history logs of a node.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
-    /// `None`: only the last records are kept, in memory.
+    /// Where the logs are stored. If `None`, only the newest records are kept, in memory.
     directory: Option<PathBuf>,
     pub(crate) logs: BTreeMap<LogKey, RecordLog>,
-    /// Logs with a batch to write.
+    /// The logs that have buffered enough records to be flushed.
     due: BTreeSet<LogKey>,
     /// The time of the last event.
     pub(crate) time: Nanos,
-    /// Where the log's time was taken back: the records before this number count as no later than this time. So they stay in order.
+    /// The points at which the cluster's time was set back, as (record number, new time). On reading, earlier
+    /// records' times are capped at the new time, so that each log stays sorted by time.
     pub(crate) resets: BTreeMap<LogKey, Vec<(u64, Nanos)>>,
-    /// Of files that end without checksums: the hash of their last bytes, by which one of another history is recognised.
+    /// For files whose end has no checksums: a hash of their last bytes, used to detect a file from a
+    /// different history.
     pub(crate) tails: BTreeMap<LogKey, u64>,
-    /// The event of the last checkpoint whose files were lacking.
+    /// Records may be missing up to this event: that of the latest checkpoint loaded without all its files.
     pub(crate) missing_until: Outbound,
-    /// Whether `[archive] postings` may remove old ones.
+    /// Whether `[archive] postings` is set, so that retention may remove old postings.
     pub(crate) trims_postings: bool,
     damaged: DamagedFiles,
 }
@@ -152,7 +161,7 @@ pub(crate) struct PendingWrite {
 }
 
 impl PendingWrite {
-    /// Writes the records. This needs no lock of the state.
+    /// Appends the records and their checksums. The state lock need not be held.
     ///
     /// # Errors
     /// The file cannot be written.
@@ -193,7 +202,7 @@ impl History {
         }
     }
 
-    /// Takes the time of the next event.
+    /// Records the next event's timestamp. If time has gone backwards, notes a reset in every log.
     pub(crate) fn handle_time(&mut self, time: Nanos) {
         if time < std::mem::replace(&mut self.time, time) {
             for key in self.logs.keys() {
@@ -228,7 +237,7 @@ impl History {
         self.due.iter().filter_map(pending).collect()
     }
 
-    /// These records are in their file.
+    /// Drops records from the buffer after they have been written to their file.
     pub(crate) fn handle_written(&mut self, written: &PendingWrite) {
         self.due.remove(&written.key);
         if let Some(log) = self.logs.get_mut(&written.key) {
@@ -239,7 +248,7 @@ impl History {
         }
     }
 
-    /// Writes nothing more, since the disk fails. Only the last records are kept from here on.
+    /// Stops using the files after a disk failure. From then on only the newest records are kept, in memory.
     pub(crate) fn forget_files(&mut self) {
         self.directory = None;
         self.due.clear();
@@ -275,10 +284,11 @@ impl History {
     }
 }
 
-/// Removes the records before a time from the files of a directory, after they were copied to its archive, if it has one.
+/// Removes the records older than `time` from a directory's files. If the directory has an archive, they are
+/// copied there first.
 ///
 /// # Errors
-/// A file cannot be read or changed, or the archive is not there.
+/// A file cannot be read or changed, or the archive is unavailable.
 pub(crate) fn remove_before(directory: &Path, retention: Retention, time: Nanos) -> io::Result<()> {
     for entry in std::fs::read_dir(directory)? {
         let entry = entry?;
@@ -379,7 +389,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         for _restart in 0..2 {
             let history = filled(Some(dir.path().into()), 20_000);
-            // An index of transfers has sorted hashes, which would pass for times.
+            // Retention must not touch the transfer index, whose sorted hashes could be mistaken for
+            // timestamps.
             let (index, hashes) = (dir.path().join("ids-0"), vec![1; 1 << 18]);
             std::fs::write(&index, &hashes).unwrap();
             remove_before(dir.path(), Retention::Postings, Nanos(u64::MAX)).unwrap();
@@ -437,7 +448,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (history, path) = (filled(Some(dir.path().into()), 2_000), dir.path().join(KEY.file_name()));
         let mut bytes = std::fs::read(&path).unwrap();
-        // The first step of every search reads it.
+        // Corrupt the middle record, which every binary search reads first.
         bytes[1_000 * size_of::<HistoricTrade>()] ^= 1;
         std::fs::write(&path, bytes).unwrap();
         let view = restored(&history, dir.path()).log::<HistoricTrade>(KEY);

@@ -1,4 +1,5 @@
-//! The records of the history. Their layout is private to this release: files with another one are written anew.
+//! The record types of the history logs. Their layout is not a stable format: files with a different layout
+//! are rewritten.
 
 use super::LogKey;
 use crate::order_ids::EnteredId;
@@ -15,10 +16,10 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A record of fixed length. The records of a log are in the order of the events.
 pub(crate) trait Record: TryFromBytes + IntoBytes + KnownLayout + Immutable + Copy {
-    /// Its time, by which the records are in order.
+    /// The record's timestamp, by which its log is sorted.
     fn at(&self) -> Nanos;
 
-    /// Changes its time.
+    /// Overwrites the record's timestamp.
     fn set_at(&mut self, at: Nanos);
 }
 
@@ -91,7 +92,7 @@ impl Record for u8 {
     fn set_at(&mut self, _: Nanos) {}
 }
 
-/// The key of `[archive]` that limits how long records are kept.
+/// Which `[archive]` setting limits how long a log's records are kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Retention {
     History,
@@ -99,7 +100,8 @@ pub(crate) enum Retention {
 }
 
 impl LogKey {
-    /// The records in a file of this name, if old ones may be removed.
+    /// The retention setting and record layout for a file name, or `None` if retention does not apply to that
+    /// file.
     pub(super) fn records_of(name: &str) -> Option<(Retention, TimedRecords)> {
         let (kind, owner) = name.split_once('-')?;
         let (len, time_at) = match kind {
@@ -108,7 +110,7 @@ impl LogKey {
             "orders" => (size_of::<FinishedOrder>(), offset_of!(FinishedOrder, ended)),
             "executions" => (size_of::<HistoricExecution>(), offset_of!(HistoricExecution, at)),
             "updates" => (size_of::<OrderUpdate>(), offset_of!(OrderUpdate, at)),
-            // The others are files of the index of transfers.
+            // The other `ids-*` files belong to the transfer index and must not be trimmed.
             "ids" if owner == "orders" => (size_of::<EnteredId>(), offset_of!(EnteredId, at)),
             "movements" => (size_of::<AccountMovement>(), offset_of!(AccountMovement, at)),
             "entries" => (size_of::<FurtherEntry>(), offset_of!(FurtherEntry, movement.at)),
@@ -119,7 +121,7 @@ impl LogKey {
         Some((retention, TimedRecords { len: len as u64, time_at: time_at as u64 }))
     }
 
-    /// Bytes of a record.
+    /// The size of this log's records in bytes.
     pub(super) const fn record_len(self) -> u64 {
         let len = match self {
             Self::Trades(_) => size_of::<HistoricTrade>(),
@@ -139,7 +141,7 @@ impl LogKey {
     }
 }
 
-/// The side that took a trade.
+/// The aggressor side of a trade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(u8)]
 pub(crate) enum Taker {
@@ -169,7 +171,7 @@ impl From<Taker> for Option<Side> {
     }
 }
 
-/// A public trade as it was executed.
+/// A public trade as originally executed, without later corrections.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct HistoricTrade {
@@ -182,7 +184,7 @@ pub(crate) struct HistoricTrade {
     pub(crate) reserved: [u8; 7],
 }
 
-/// One side of a trade as it was executed.
+/// One side of a trade as originally executed, without later corrections.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct HistoricExecution {
@@ -200,7 +202,7 @@ pub(crate) struct HistoricExecution {
     pub(crate) fee: Money,
 }
 
-/// A finished order as it ended.
+/// An order's state at the time when it finished.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct FinishedOrder {
@@ -213,7 +215,7 @@ pub(crate) struct FinishedOrder {
     pub(crate) view: OrderView,
 }
 
-/// What one event changed of an order.
+/// One event's effect on an order.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct OrderUpdate {
@@ -222,9 +224,11 @@ pub(crate) struct OrderUpdate {
     /// When the order was entered, and with which ClOrdID.
     pub(crate) since: Nanos,
     pub(crate) entered_as: ClOrdId,
-    /// The order after the event. Its id is 0 if a trade is corrected whose order is no longer kept.
+    /// The order after the event. Its id is 0 if the event corrects a trade whose order has been evicted from
+    /// memory.
     pub(crate) view: OrderView,
-    /// The order's side of the trade that was executed, corrected or busted. Its trade is 0 for other events.
+    /// The order's side of the trade that was executed, corrected or busted. The trade id is 0 for other
+    /// events.
     pub(crate) execution: HistoricExecution,
 }
 
@@ -265,9 +269,9 @@ pub(crate) struct AccountMovement {
     pub(crate) kind: MovementKind,
     /// Zero.
     pub(crate) reserved: [u8; 5],
-    /// Below zero if the account has less.
+    /// The change, which is negative for a debit.
     pub(crate) amount: i128,
-    /// What the account has afterwards, what is withheld included.
+    /// The resulting balance, including reserved amounts.
     pub(crate) balance: i128,
     /// The trade; 0 for none.
     pub(crate) trade: TradeId,

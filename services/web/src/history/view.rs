@@ -1,6 +1,6 @@
-//! Reads a log without a lock. Every read of the history passes through this view, which knows from where on
-//! the log is complete. Records that the node lacks, or that retention has removed, are an error, never a
-//! shorter list.
+//! Reads a history log without the state lock. All history reads go through this view, which knows the first
+//! record that is available. Reading records that the node lacks, or that retention has removed, returns an
+//! error and never a silently shortened list.
 
 use super::checksums::BLOCK_LEN;
 use super::{CheckedFile, Damaged, KeptRecords, Record};
@@ -11,14 +11,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use wire::{Nanos, Outbound};
 
-/// Records that are looked at for a page. If more do not fit, the page is shorter and another one follows.
+/// The most records scanned for one page. At this limit the page is returned short, with a cursor to
+/// continue.
 pub(crate) const MAX_SEARCHED: usize = 100_000;
 /// Records that are read at once.
 pub(crate) const RECORDS_PER_READ: u64 = 256;
-/// A short read of a file takes as long as so many records of a long one.
+/// The fixed cost of a short file read, expressed as the equivalent number of sequentially read records.
 const RECORDS_PER_ACCESS: u64 = 16;
 
-/// The answer depends on records that this node does not have.
+/// The error for a read that needs records which this node does not have.
 #[derive(Debug, thiserror::Error)]
 #[error("this web node lacks that part of the history")]
 pub(crate) struct MissingHistory;
@@ -33,7 +34,7 @@ impl MissingHistory {
     }
 }
 
-/// The answer depends on records that `[archive]` has had removed.
+/// The error for a read that needs records which retention has removed.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "this needs history that the exchange no longer keeps: the earliest time available is {0}. Ask with such a startTime. A transaction_id of the time before stays used"
@@ -54,34 +55,36 @@ pub(super) fn read<R: Record>(bytes: &[u8]) -> Option<R> {
 #[derive(Debug)]
 pub(crate) struct Page<R> {
     pub(crate) records: Vec<(u64, R)>,
-    /// Where the next page begins, if there may be one: below this number, or going forward, with it.
+    /// The cursor for the next page, if there may be one. Going backwards, that page starts below this record
+    /// number; going forwards, it starts at it.
     pub(crate) next: Option<u64>,
 }
 
-/// The records of one log at one moment.
+/// A point-in-time view of one history log.
 #[derive(Debug)]
 pub(crate) struct LogView<R> {
     pub(super) file: Option<CheckedFile>,
     /// The node lacks the records before this one.
     pub(super) first: u64,
-    /// None of the records that it lacks is from a later event.
+    /// All missing records come from this event or earlier ones.
     pub(super) missing_until: Outbound,
     pub(super) written: u64,
     pub(super) recent: Vec<R>,
     /// See [`super::History::resets`].
     pub(super) resets: Vec<(u64, Nanos)>,
     pub(super) records_read: AtomicU64,
-    /// The records in the blocks that the last short read has checked, and the number of the first one. The next read is often near.
+    /// A cache of the blocks verified by the last short read, as (first record number, records). The next
+    /// read is often nearby.
     pub(super) last_read: Mutex<(u64, Vec<R>)>,
 }
 
 impl<R: Record> LogView<R> {
-    /// The number behind the last record.
+    /// One past the number of the last record.
     pub(crate) fn end(&self) -> u64 {
         self.written + self.recent.len() as u64
     }
 
-    /// The work of all reads through this view, in records.
+    /// The cost of all reads through this view so far, measured in records.
     pub(crate) fn records_read(&self) -> u64 {
         self.records_read.load(Ordering::Relaxed)
     }
@@ -89,21 +92,23 @@ impl<R: Record> LogView<R> {
     /// The number of the first record that can be read.
     pub(crate) fn begin(&self) -> u64 {
         let Some(file) = self.file.as_ref().filter(|file| file.has_retention) else { return self.first };
-        // If this fails, reading fails too, and says why.
+        // An error can be ignored here, because the read that follows will fail and report it.
         archived::first_readable(&file.path).unwrap_or(0).div_ceil(size_of::<R>() as u64).max(self.first)
     }
 
-    /// Whether the node lacks records just before the first readable one. Those that retention has removed are not lacking.
+    /// Whether records are missing just before the first readable one. Records removed by retention do not
+    /// count as missing.
     fn has_gap(&self) -> bool {
         self.first > 0 && self.begin() == self.first
     }
 
-    /// The last event of which the node may lack records, if it lacks any.
+    /// If records are missing, the latest event that they may come from.
     pub(crate) fn missing_until(&self) -> Option<Outbound> {
         self.has_gap().then_some(self.missing_until)
     }
 
-    /// Whether its records will get other numbers; see [`History::begin_late`](super::History::begin_late).
+    /// Whether a rebuild will renumber the records, because the size of the gap before them is unknown. See
+    /// [`History::begin_late`](super::History::begin_late).
     pub(crate) fn has_provisional_numbers(&self) -> bool {
         self.first == super::gaps::UNKNOWN_GAP
     }
@@ -115,7 +120,8 @@ impl<R: Record> LogView<R> {
         if begin == self.first {
             return Ok(None);
         }
-        // The records are not gone if only the archive's disk is not mounted.
+        // If the archive's disk is just not mounted, report the records as temporarily missing instead of
+        // removed.
         let archive = self.file.as_ref().map(|file| file.path.with_file_name(archived::ARCHIVE));
         if archive.is_some_and(|archive| archive.is_symlink() && !archive.is_dir()) {
             return Err(MissingHistory::error());
@@ -148,10 +154,10 @@ impl<R: Record> LogView<R> {
         if self.has_gap() { number } else { number.max(self.begin()) }
     }
 
-    /// The record with this number, which must exist. It may be one of the [`KeptRecords`].
+    /// Reads a record that is known to have existed, falling back to the [`KeptRecords`].
     ///
     /// # Errors
-    /// The node lacks it, retention has removed it, or the file cannot be read.
+    /// The node lacks the record, retention has removed it, or the file cannot be read.
     pub(crate) fn require(&self, number: u64) -> io::Result<R> {
         match self.get(number)? {
             Some(record) => Ok(record),
@@ -163,7 +169,7 @@ impl<R: Record> LogView<R> {
         }
     }
 
-    /// The same; `None` if it was removed.
+    /// Like [`Self::require`], but returns `None` if retention has removed the record.
     pub(crate) fn unless_removed(&self, number: u64) -> io::Result<Option<R>> {
         match self.require(number) {
             Err(error) if RemovedHistory::is_cause_of(&error) => Ok(None),
@@ -171,7 +177,7 @@ impl<R: Record> LogView<R> {
         }
     }
 
-    /// The number of the first record from an event after this one.
+    /// The number of the first record whose event is later than `after`.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -180,7 +186,7 @@ impl<R: Record> LogView<R> {
         Ok(if after >= self.missing_until { number.max(self.first) } else { number })
     }
 
-    /// The record with this number; `None` if it is not kept.
+    /// The record with this number, or `None` if it is outside the readable range.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -201,7 +207,7 @@ impl<R: Record> LogView<R> {
         self.records(begin, begin.saturating_add(count).min(self.end()))
     }
 
-    /// The records with these numbers.
+    /// Reads the records `begin..end` from the file and the buffer, and applies any time resets.
     fn records(&self, begin: u64, end: u64) -> io::Result<Vec<R>> {
         self.records_read.fetch_add(end - begin, Ordering::Relaxed);
         let mut records = match &self.file {
@@ -234,7 +240,7 @@ impl<R: Record> LogView<R> {
         Ok(last_read.1[(begin - last_read.0) as usize..(end - last_read.0) as usize].to_vec())
     }
 
-    /// Passes on the records before number `below`, the newest first, until `visit` ends it.
+    /// Visits the records before number `below`, newest first, until `visit` breaks.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -258,8 +264,8 @@ impl<R: Record> LogView<R> {
         Ok(())
     }
 
-    /// The records before number `below` and not before `start` that are asked for, the newest first. Records that
-    /// belong together do not count twice, and stand on one page.
+    /// A page of the records that match `is_asked`, newest first, from below record number `below` back to
+    /// time `start`. Records that `belong_together` count as one towards `limit` and stay on the same page.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -272,7 +278,8 @@ impl<R: Record> LogView<R> {
         belong_together: &dyn Fn(&R, &R) -> bool,
     ) -> io::Result<Page<R>> {
         self.check_kept(below.min(self.end()).saturating_sub(1))?;
-        // A page that reaches lacking or removed records is not the last one: the next one gets the error.
+        // A page that reaches missing or removed records must not look like the last one. Give it a cursor,
+        // so that the next request gets the error.
         let mut next = Some(self.begin()).filter(|begin| *begin > 0);
         let (mut records, mut count, mut searched) = (Vec::<(u64, R)>::new(), 0, 0);
         self.visit_newest(below, &mut |number, record| {
@@ -297,7 +304,8 @@ impl<R: Record> LogView<R> {
         Ok(Page { records, next })
     }
 
-    /// The same going forward: from number `from` on and before `end`, the oldest first.
+    /// A page of the records that match `is_asked`, oldest first, from record number `from` up to but
+    /// excluding time `end`. Records are grouped as in [`Self::page`].
     ///
     /// # Errors
     /// The file cannot be read.
@@ -333,7 +341,7 @@ impl<R: Record> LogView<R> {
         Ok(Page { records, next: None })
     }
 
-    /// The first record from number `from` on that is searched, among this many.
+    /// The first record that matches `is_searched` among the `count` records starting at `from`.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -354,8 +362,9 @@ impl<R: Record> LogView<R> {
         self.check_kept(from).map(|()| None)
     }
 
-    /// The number of the first record for which `is_behind` is true, if it is false for all before and true for
-    /// all after. If that may be a lacking or removed record, it is the last of those, so reading from there fails.
+    /// Binary search for the first record that satisfies `is_behind`, which must be false for all earlier
+    /// records and true for all later ones. If the result could be a missing or removed record, returns the
+    /// last such record's number, so that reading from there fails.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -373,7 +382,8 @@ impl<R: Record> LogView<R> {
         Ok(if low == begin { low.saturating_sub(1) } else { low })
     }
 
-    /// A record between these numbers. So damage fails only the searches that end near it.
+    /// Picks a pivot for the binary search: the middle record, or a nearby one if the middle is corrupt.
+    /// Corruption then fails only the searches whose result lies near it.
     fn readable_near_middle(&self, low: u64, high: u64) -> io::Result<(u64, R)> {
         let (middle, step) = (low + (high - low) / 2, (BLOCK_LEN / size_of::<R>() as u64).max(1));
         let read = |number: u64| self.records(number, number + 1).map(|records| (number, records[0]));

@@ -1,5 +1,8 @@
-//! A session in the binary protocol, which gateways offer from rules 6 on. The client puts the operations of HTTP requests that
-//! arrive together into one batch, and continues at another gateway by itself.
+//! A gateway session over the binary protocol, available since rules version 6.
+//!
+//! The `client` crate does the transport: it batches the ledger operations of concurrent HTTP requests, and
+//! fails over between gateways. This module translates requests and reports. An order request is resolved by
+//! its last report, so that the response includes any immediate fills.
 
 use super::ledger::LedgerOutcome;
 use super::report::{LedgerReport, LedgerResult, ReportedBalance};
@@ -19,13 +22,15 @@ use wire::keys::ActsFor;
 use wire::terms::MassScope;
 use wire::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Seq, SessionId};
 
-/// Leaves time for another gateway within [`REQUEST_TIMEOUT`].
+/// The timeout for one gateway. It leaves time to try another within [`REQUEST_TIMEOUT`].
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Unanswered messages of the session that sends for all customers. Gateways count them by participant.
+/// The most messages in flight on the trusted session, which carries all customers' requests. Gateways apply
+/// their own limits to these per participant.
 const TRUSTED_IN_FLIGHT: usize = 4_096;
 
-/// Unanswered ledger batches: eight full bulks, so that the node reads further ones while the loggers sync.
+/// The most ledger batches in flight. This covers eight full HTTP batches, so the node can keep reading
+/// requests while the loggers sync.
 const MAX_BATCHES: usize = 128;
 
 impl Connector for SessionConfig {
@@ -52,11 +57,11 @@ pub(super) fn start(session: SessionConfig, pending: Arc<PendingRequests>) -> Cl
     Client::start(config, session, move |report| reports.handle(report))
 }
 
-/// Answers each request about orders with its last report.
+/// Collects the reports of each order request, and resolves the request on its last one.
 struct OrderReports {
     session: SessionId,
     pending: Arc<PendingRequests>,
-    /// The request whose reports are arriving, and its order so far.
+    /// The request whose reports are arriving, and its order's state so far.
     reporting: Option<(ClOrdId, OrderReport)>,
 }
 
@@ -81,7 +86,7 @@ impl OrderReports {
         }
     }
 
-    /// Whose request a report answers.
+    /// The session or API key whose request a report belongs to.
     fn owner(&self, on_behalf_of: SessionId) -> SessionId {
         if on_behalf_of == SessionId(0) { self.session } else { on_behalf_of }
     }
@@ -116,7 +121,8 @@ impl OrderReports {
     }
 }
 
-/// Sends a request about the orders of `owner`. Its outcome comes with its reports, or with its events if the gateway is gone.
+/// Sends an order request on behalf of `owner`. The outcome comes from the gateway's reports, or from the
+/// log's events if the gateway dies.
 pub(super) async fn request(
     client: &Client,
     (owner, pending): (SessionId, &PendingRequests),
@@ -130,7 +136,8 @@ pub(super) async fn request(
     });
     let failure = async {
         let error = match answer.await {
-            // The session may not act for the owner, who then has no event.
+            // The session may not act for `owner`, so the rejection is addressed to the session itself. No
+            // report or event will resolve the pending request, so return the rejection here.
             Ok(Answer::Rejected(report))
                 if report.on_behalf_of == SessionId(0)
                     && matches!(
@@ -141,7 +148,8 @@ pub(super) async fn request(
                 return Ok(RequestOutcome::EngineRejected { reason: report.reason, order: OrderId(0) });
             }
             Ok(_) => {
-                // Its last report follows the first one at once.
+                // This was the first report. The last one follows immediately and resolves `waiting`, so this
+                // branch is only a timeout.
                 tokio::time::sleep(REQUEST_TIMEOUT).await;
                 Error::Unknown
             }
@@ -156,7 +164,8 @@ pub(super) async fn request(
     }
 }
 
-/// A gateway's reason, and whether a retry may succeed.
+/// Converts a gateway's rejection into its reason and whether it is retryable. Other failures become a
+/// `RequestError`.
 fn refusal(error: Error) -> Result<(String, bool), RequestError> {
     match error {
         Error::Refused { code, text } => Ok((text.to_string(), code == RejectCode::Busy)),
@@ -165,7 +174,7 @@ fn refusal(error: Error) -> Result<(String, bool), RequestError> {
     }
 }
 
-/// `None` for what only a FIX session sends.
+/// Converts a request to the binary protocol. Returns `None` for the kinds that only FIX sessions send.
 fn message(
     on_behalf_of: SessionId,
     &ExchangeRequest { cl_ord_id, string, instrument, side, account, kind, .. }: &ExchangeRequest,
@@ -215,8 +224,9 @@ fn message(
     })
 }
 
-/// Sends operations in their order, for a key of the log or for the session, and returns the outcome of each. `code_of` gives the codes of currencies.
-/// See [`Operations::in_order`].
+/// Sends ledger operations and returns the outcome of each. They are sent on behalf of `key`, an API key
+/// stored in the log, or else of the session itself. `code_of` looks up currency codes. For `in_order`, see
+/// [`Operations::in_order`].
 pub(crate) async fn request_operations(
     client: &Client,
     key: Option<SessionId>,
@@ -230,7 +240,7 @@ pub(crate) async fn request_operations(
     let sent = sent.map(|(at, operation)| Operation { begins_request: at == 0, ..operation.get() });
     let results =
         client.send_operations(if in_order { Operations::in_order(sent) } else { sent.collect() }).await;
-    // Most operations of a request have the same currency.
+    // Cache the last currency lookup, since most operations of a request share a currency.
     let mut last = (CurrencyId(0), None);
     let outcome = |result: Result<OperationResult, Error>| match result {
         Ok(result) => {

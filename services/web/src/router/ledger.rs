@@ -1,6 +1,6 @@
-//! Requests to the ledger as the single FIX messages of rules 3 to 5, and their outcomes.
+//! Ledger requests over FIX, one message each, as used under rules versions 3 to 5.
 //!
-//! The exchange executes each id once, so a request is simply sent again after its connection was lost.
+//! The engine executes each id at most once, so a request is simply resent after a lost connection.
 
 use super::report::{LedgerReport, LedgerResult};
 use super::session::FixClient;
@@ -12,7 +12,7 @@ use wire::terms::{AmountRule, HoldAction, MAX_LEGS, TransferLeg, TransferMode};
 use wire::{AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Money, ParticipantId};
 use zerocopy::TryFromBytes;
 
-/// A currency as requests name it.
+/// A currency's id, code and decimals, as needed to parse and encode amounts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Currency {
     pub(crate) id: CurrencyId,
@@ -27,13 +27,13 @@ pub(crate) enum LedgerRequest {
     Open(AccountName),
     /// TransferRequest (UT).
     Transfer(TransferTerms),
-    /// ResolveHoldRequest (UR). Without an amount all is posted.
+    /// ResolveHoldRequest (UR). A post without an amount posts the whole hold.
     Resolve { hold: ClOrdId, action: HoldAction, amount: Option<(Money, Currency)> },
     /// TransferLegsRequest (UL). Unused legs are empty.
     Legs { legs: [TransferLeg; MAX_LEGS], currency: Currency },
     /// TransferRequest (UT) with ToCluster (5027).
     Send(SendTerms),
-    /// ResolveHoldRequest (UR) with SentBy (5028): it posts the money, or voids it for this reason.
+    /// ResolveHoldRequest (UR) with SentBy (5028). Posts a cross-cluster transfer, or voids it with `reason`.
     ResolveSent {
         participant: ParticipantId,
         sent: ClOrdId,
@@ -46,9 +46,9 @@ pub(crate) enum LedgerRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SendTerms {
     pub(crate) debit: AccountName,
-    /// The account that stands for the other cluster here.
+    /// The local transit account for the destination cluster.
     pub(crate) via: AccountName,
-    /// The account that receives the money there.
+    /// The credit account in the destination cluster.
     pub(crate) credit: AccountName,
     pub(crate) amount: Money,
     pub(crate) currency: Currency,
@@ -74,21 +74,22 @@ pub(crate) struct TransferTerms {
 /// The outcome of a request to the ledger.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LedgerOutcome {
-    /// The exchange has decided.
+    /// The engine executed or rejected the request.
     Reported(Box<LedgerReport>),
-    /// A gateway refused the request, so it never reached the sequencer.
+    /// A gateway rejected the request, so it never reached the sequencer.
     GatewayRejected {
         /// The gateway's text.
         reason: String,
         /// Whether a retry may succeed soon.
         retryable: bool,
     },
-    /// The connection was lost. Nothing is known of the request.
+    /// The connection was lost, so the request may or may not have been executed.
     Lost,
 }
 
 impl LedgerRequest {
-    /// The message for an operation whose amounts have this currency. `None` if only a batch can carry it.
+    /// Converts an operation whose amounts are in `currency`. Returns `None` if the operation needs features
+    /// that only batches support.
     pub(crate) fn of(operation: &Operation<'_>, currency: Option<Currency>) -> Option<Self> {
         let attachments = usize::from(!operation.legs().is_empty());
         if operation.is_linked || operation.attachments.iter().count() > attachments {
@@ -193,8 +194,8 @@ impl LedgerRequest {
         &legs[..legs.iter().position(|leg| leg.account.is_empty()).unwrap_or(MAX_LEGS)]
     }
 
-    /// Whether a report is about this request, and not about an earlier one with the same id. `number_of` gives the
-    /// numbers of accounts, as far as they are known.
+    /// Whether a report matches this request, as opposed to an earlier one with the same id. `number_of`
+    /// resolves account names; an account that it does not know counts as matching.
     pub(crate) fn was_executed_as(
         &self,
         report: &LedgerReport,
@@ -208,7 +209,8 @@ impl LedgerRequest {
             |at: usize, name| number_of(name).is_none_or(|AccountId(number)| done.accounts[at] == number);
         let is_type = done.msg_type == self.msg_type().as_bytes();
         if report.result == LedgerResult::Repeated {
-            // The exchange has compared all fields, and repeats the amount alone, in the smallest unit.
+            // For a retry, the engine has already compared all fields. Its report carries only the amount, in
+            // minor units.
             return is_type
                 && match self {
                     Self::Transfer(TransferTerms { rule: AmountRule::Exact, amount, .. })
@@ -285,7 +287,7 @@ impl SendTerms {
     }
 }
 
-/// Writes what the client has given for its own use.
+/// Writes the client-defined code and reference, if set.
 fn write_own_fields(f: &mut Fields<'_>, code: u16, reference: [u8; 16]) {
     if code > 0 {
         f.u64(tags::TRANSFER_CODE, code.into());

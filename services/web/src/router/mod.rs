@@ -1,6 +1,12 @@
-//! Routes requests to the exchange. Each key in the node's file has a session of its own, and the keys of the log share the trusted
-//! one. Sessions use the binary protocol (`binary`); before rules 6, when gateways may be of an earlier release, they use FIX (the other
-//! files).
+//! Sends requests to the gateways and waits for their outcomes.
+//!
+//! Each API key in the node's key file has its own session, and the keys stored in the log share the node's
+//! trusted session. Sessions use the binary protocol (`binary`). Before rules version 6, gateways may run an
+//! earlier release, so sessions use FIX (`session`) and switch when that version is activated.
+//!
+//! A request lost in a gateway failover is resent under the same id, which the engine executes at most once.
+//! If a request may have been executed, its error is always `RequestError::Unknown`, never one that claims
+//! that it was not sent.
 
 mod binary;
 mod ledger;
@@ -28,7 +34,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use wire::terms::Side;
 use wire::{ClOrdId, InstrumentId, SessionId, Symbol};
 
-/// The requests of a session that may wait to be sent. Those that are sent together count as one.
+/// The capacity of a FIX session's send queue. Requests that are submitted together take one slot.
 const QUEUED_REQUESTS: usize = 256;
 /// The time limit for a request, including failovers.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -59,17 +65,17 @@ pub(crate) enum Protocol {
     Binary,
 }
 
-/// The way of one session's requests.
+/// The handle for sending a session's requests, in its current protocol.
 #[derive(Clone, Debug)]
 pub(crate) enum Route {
     Fix(FixHandle),
     Binary(Client),
 }
 
-/// Takes requests for a FIX session, which ends when no handle is left.
+/// Submits requests to a FIX session. The session ends when the last handle is dropped.
 #[derive(Clone, Debug)]
 pub(crate) struct FixHandle {
-    /// Requests that are sent in their order, and over one connection.
+    /// Each item is a list of requests that are sent in order over the same connection.
     requests: mpsc::Sender<Vec<ExchangeRequest>>,
     is_up: watch::Receiver<bool>,
 }
@@ -88,11 +94,13 @@ impl FixHandle {
 /// Sends requests to the exchange and returns their outcomes.
 #[derive(Debug)]
 pub(crate) struct OrderRouter {
-    /// `None` until the rules are known, and while a session changes its protocol.
+    /// Each session's route. It is `None` until the rules version is known, and while the session switches
+    /// protocol.
     sessions: BTreeMap<SessionId, watch::Receiver<Option<Route>>>,
     trusted: Option<SessionId>,
     pending: Arc<PendingRequests>,
-    /// Requests to the ledger, whose ids are others than those of orders.
+    /// The pending ledger requests. They are tracked apart from orders, because their ids are a separate
+    /// namespace.
     ledger: Arc<PendingRequests<LedgerOutcome>>,
 }
 
@@ -122,7 +130,8 @@ impl OrderRouter {
                     let fix = tokio::spawn(client.run());
                     route.send_replace(Some(Route::Fix(FixHandle { requests, is_up })));
                     protocol.wait_for(|now| *now == Some(Protocol::Binary)).await.ok()?;
-                    // The requests that have a handle are still answered.
+                    // Stop handing out FIX handles, and let the requests that hold one finish before
+                    // switching.
                     route.send_replace(None);
                     fix.await.ok()?;
                 }
@@ -135,7 +144,8 @@ impl OrderRouter {
         Self { sessions, trusted, pending: Arc::clone(pending), ledger }
     }
 
-    /// The way of the requests of a session, or of a key of the log. With `needs_binary` it waits until the session has changed to that.
+    /// The route for a session, or for an API key stored in the log. With `needs_binary`, waits until the
+    /// session has switched to the binary protocol.
     pub(crate) async fn route(&self, session: SessionId, needs_binary: bool) -> Result<Route, RequestError> {
         let session = self.trusted.filter(|_| session.is_key()).unwrap_or(session);
         let mut routes = self.sessions.get(&session).ok_or(RequestError::Unreachable)?.clone();
@@ -146,11 +156,11 @@ impl OrderRouter {
         route.ok().and_then(|route| route.ok()?.clone()).ok_or(RequestError::Unreachable)
     }
 
-    /// Sends a request of `session` about the orders of `owner`, and waits for its outcome. A request that was lost with a gateway is sent again with
-    /// the same ClOrdID, which the exchange accepts only once.
+    /// Sends an order request through `session` on behalf of `owner`, and waits for its outcome. A request
+    /// lost in a gateway failure is resent with the same ClOrdID, which the engine accepts only once.
     ///
     /// # Errors
-    /// The outcome is not known.
+    /// The request was not sent, or its outcome is unknown.
     pub(crate) async fn request(
         &self,
         (session, owner): (SessionId, SessionId),
@@ -179,8 +189,9 @@ impl OrderRouter {
         }
     }
 
-    /// Sends requests to the ledger in their order, one FIX message for each, and returns their outcomes. Those that were lost with a
-    /// gateway are sent again in the same order: the exchange executes each id once.
+    /// Sends ledger requests in order, one FIX message each, and returns their outcomes. Requests lost in a
+    /// gateway failure are resent in the same order, which is safe because the engine executes each id at
+    /// most once.
     pub(crate) async fn request_ledger_in_order(
         &self,
         (session, handle): (SessionId, &FixHandle),
@@ -200,7 +211,8 @@ impl OrderRouter {
             let sent = waiting.iter().map(|(at, _)| ledger_request(requests[*at].0, requests[*at].1));
             if let Err(error) = handle.submit(sent.collect(), until).await {
                 for (at, _) in waiting {
-                    // A lost request may have been executed.
+                    // A request that was sent before may have been executed, so its outcome must stay
+                    // unknown.
                     if outcomes[at] != Err(RequestError::Unknown) {
                         outcomes[at] = Err(error);
                     }

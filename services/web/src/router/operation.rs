@@ -1,4 +1,4 @@
-//! An operation on the ledger that owns its bytes.
+//! An owned ledger operation, with builder methods for its attachments.
 
 use smallvec::SmallVec;
 use wire::attachment::Attachment;
@@ -31,21 +31,21 @@ impl OwnedOperation {
         Self { kind, body, attachments, is_linked: operation.is_linked }
     }
 
-    /// Adds an attachment of a kind that is not there yet.
+    /// Adds an attachment. The operation must not have one of that kind yet.
     #[must_use]
     pub(crate) fn with<T: Attachment>(mut self, value: &T) -> Self {
         self.attachments.add(value);
         self
     }
 
-    /// The same for bytes, of which there may be up to 65,535. Empty ones are left out.
+    /// Adds an attachment of up to 65,535 raw bytes. An empty value is omitted.
     #[must_use]
     pub(crate) fn with_bytes(mut self, kind: AttachmentKind, value: &[u8]) -> Self {
         self.attachments.add_bytes(kind, value);
         self
     }
 
-    /// Attaches those of these strings that it needs: see [`Operation::strings`].
+    /// Attaches only those of `strings` that the operation refers to; see [`Operation::strings`].
     #[must_use]
     pub(crate) fn with_strings(mut self, strings: &AttachmentBuffer) -> Self {
         if !strings.get().is_empty() {
@@ -56,7 +56,7 @@ impl OwnedOperation {
         self
     }
 
-    /// Makes it succeed or fail together with the next operation.
+    /// Links the operation to the next one, so that they succeed or fail together.
     #[must_use]
     pub(crate) fn linked(self) -> Self {
         Self { is_linked: true, ..self }
@@ -67,7 +67,7 @@ impl OwnedOperation {
         self.get().id()
     }
 
-    /// The operation, read in place.
+    /// A borrowed view of the operation.
     pub(crate) fn get(&self) -> Operation<'_> {
         let action = Action::read(self.kind as u8, &self.body).expect("these are the bytes of a body");
         Operation { is_linked: self.is_linked, ..Operation::new(action, self.attachments.get()) }

@@ -1,4 +1,4 @@
-//! What the ledger has decided about an operation, and how FIX reports it: LedgerReport (UX).
+//! The protocol-independent result of a ledger operation, and a parser for its FIX form, LedgerReport (UX).
 
 use fix::Message;
 use fix::tags;
@@ -8,38 +8,38 @@ use wire::event::RejectReason;
 use wire::{AccountId, CurrencyCode, Money, Outbound, Seq};
 use zerocopy::TryFromBytes;
 
-/// The answer to one operation.
+/// The engine's result for one ledger operation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LedgerReport {
-    /// Its last event.
+    /// The operation's last event.
     pub(crate) event: Outbound,
-    /// The position from which reads show its effect.
+    /// The log position from which reads include the operation's effect.
     pub(crate) position: Outbound,
     pub(crate) result: LedgerResult,
-    /// What the reason of a refusal does not say.
+    /// A more specific cause for a rejection.
     pub(crate) detail: Option<RefusalDetail>,
-    /// The engine's hash of this request. Rules 6.
+    /// The engine's hash of this request. Since rules version 6.
     pub(crate) fingerprint: Option<u64>,
-    /// This cluster's history, if the operation has a partner.
+    /// Identifies this cluster's log history. Present only if the operation names a partner cluster.
     pub(crate) history: Option<HistoryId>,
-    /// The earlier command with this id, if it is a repetition or repeats a refusal.
+    /// For a retry, the command that first used this id, whether it was executed or rejected.
     pub(crate) first: Option<Seq>,
-    /// What was moved or withheld. Of legs: the sum that was received.
+    /// The amount moved or put on hold. For a multi-leg transfer, the sum of the credits.
     pub(crate) amount: Option<Money>,
-    /// The currency of the amount and the balances. A repetition does not name it.
+    /// The currency of the amount and the balances. The report for a retry omits it.
     pub(crate) currency: Option<CurrencyCode>,
-    /// The balances of the sender's own accounts after it.
+    /// The resulting balances of the requester's own accounts.
     pub(crate) balances: SmallVec<[ReportedBalance; 2]>,
-    /// By which the report of a single message is matched.
+    /// The fields used to match a FIX report to its request.
     pub(super) executed: ExecutedFields,
 }
 
-/// The decision of the ledger.
+/// Whether the engine executed or rejected a ledger operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum LedgerResult {
     #[default]
     Done,
-    /// It was executed before, and not again.
+    /// The operation is a retry of an executed one, and had no further effect.
     Repeated,
     Rejected {
         reason: RejectReason,
@@ -52,15 +52,17 @@ pub(crate) enum LedgerResult {
 pub(crate) struct ReportedBalance {
     pub(crate) account: AccountId,
     pub(crate) available: Money,
-    /// The report does not have it for the receiver of a transfer, where it has not changed.
+    /// The reserved balance. Not reported for a transfer's credit account, where it does not change.
     pub(crate) withheld: Option<Money>,
 }
 
-/// The fields that distinguish one request from another one with the same id, where there is no token.
+/// The report fields that distinguish two requests with the same id. Single FIX messages need this because
+/// they carry no correlation token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ExecutedFields {
     pub(super) msg_type: Vec<u8>,
-    /// Those that pay and receive, or that of the last leg, or the one that was opened.
+    /// The debit and credit account numbers. For a multi-leg transfer or an account opening, the first is the
+    /// last leg's account or the new account.
     pub(super) accounts: [u32; 2],
     /// TransferAmount of the last message.
     pub(super) amount: Option<Money>,
@@ -69,14 +71,14 @@ pub(super) struct ExecutedFields {
     pub(super) hold: Vec<u8>,
 }
 
-/// Joins the reports of legs, which arrive one after the other.
+/// Merges the consecutive per-leg reports of a multi-leg transfer into one.
 #[derive(Debug, Default)]
 pub(super) struct ReportReader {
     earlier_legs: Option<LedgerReport>,
 }
 
 impl ReportReader {
-    /// Reads a message. `None` for one that another follows, and for one that cannot be read.
+    /// Reads one LedgerReport message. Returns `None` if more legs follow, or if the message is malformed.
     pub(super) fn read(&mut self, message: &Message<'_>) -> Option<LedgerReport> {
         let mut report = read_message(message)?;
         let Ok(count) = message.u64(tags::LEG_COUNT) else { return Some(report) };
@@ -100,7 +102,7 @@ fn read_message(message: &Message<'_>) -> Option<LedgerReport> {
     let number = |tag| message.u64(tag).ok();
     let narrow = |tag| number(tag).and_then(|number| u32::try_from(number).ok()).unwrap_or(0);
     let byte = |tag| number(tag).and_then(|number| u8::try_from(number).ok());
-    // The gateway writes all decimals of the currency.
+    // The gateway always writes all of the currency's decimals, so dropping the point yields minor units.
     let money = |tag| message.str(tag).ok()?.replacen('.', "", 1).parse().ok().map(Money);
     let event = Outbound(number(tags::EXEC_ID)?);
     let result = match message.get(tags::LEDGER_RESULT)? {
@@ -158,7 +160,7 @@ pub(super) mod tests {
             let fields = format!("35=UX|17={}|5015=0|5016={nth}|15=USD|{more}|5022={nth}|5023=3", 9 + nth);
             with_message(&fields, |message| reader.read(message))
         };
-        // These are left over from a lost connection.
+        // The first two legs are left over from a lost connection, and must be discarded.
         assert_eq!((leg(1, "5005=-9.00|5019=0.00|5020=0.00"), leg(2, "5005=8.00")), (None, None));
         assert_eq!((leg(1, "5005=-3.00|5019=-0.50|5020=1.00"), leg(2, "5005=2.75")), (None, None));
         let report = leg(3, "5005=0.25|5019=0.25|5020=0.00").expect("the last leg");

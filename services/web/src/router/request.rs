@@ -12,7 +12,7 @@ use wire::{ClOrdId, InstrumentId, Money, Nanos, OrderId, Qty, Symbol};
 pub(crate) struct ExchangeRequest {
     /// ClOrdID (11).
     pub(crate) cl_ord_id: ClOrdId,
-    /// Its string, if 20 bytes cannot hold that. Only the binary protocol sends it.
+    /// The full id, if it does not fit in the 20-byte ClOrdID. Only the binary protocol sends it.
     pub(crate) string: Option<crate::order_ids::LongId>,
     /// The instrument of the symbol.
     pub(crate) instrument: InstrumentId,
@@ -20,10 +20,11 @@ pub(crate) struct ExchangeRequest {
     pub(crate) symbol: Symbol,
     /// Side (54).
     pub(crate) side: Side,
-    /// Of a new order in the binary protocol; 0 leaves it to the gateway.
+    /// The account for a new order; 0 lets the gateway choose. Only the binary protocol sends it.
     pub(crate) account: wire::AccountId,
     pub(crate) kind: RequestKind,
-    /// The engine rejects the request if a trading day has ended since. Only the binary protocol sends it.
+    /// The log time of the first attempt. The engine rejects the request if a trading day has ended since
+    /// then. Only the binary protocol sends it.
     pub(crate) first_attempt: Option<Nanos>,
 }
 
@@ -32,13 +33,15 @@ pub(crate) struct ExchangeRequest {
 pub(crate) enum RequestKind {
     /// NewOrderSingle (D).
     New(Terms, Decimals),
-    /// The same with CashOrderQty (152) in place of a quantity. The amount has so many decimals.
+    /// NewOrderSingle (D) with CashOrderQty (152) instead of a quantity. The tuple is the amount and its
+    /// decimals.
     NewForAmount(Terms, Decimals, (Money, u8)),
     /// OrderCancelRequest (F) for the order with this ClOrdID.
     Cancel(ClOrdId),
     /// OrderCancelReplaceRequest (G) for the order with this ClOrdID, with its new terms.
     Replace(ClOrdId, Terms, Decimals),
-    /// OrderMassCancelRequest (q) for all open orders of the session, or for those of [`ExchangeRequest::symbol`].
+    /// OrderMassCancelRequest (q) for all open orders of the session, or for those of
+    /// [`ExchangeRequest::symbol`].
     CancelAll(CancelScope),
     /// OrderStatusRequest (H) for the outcome of an earlier request with this ClOrdID.
     Status,
@@ -51,13 +54,14 @@ pub(crate) enum RequestKind {
 pub(crate) enum CancelScope {
     Symbol,
     Session,
-    /// Those of all sessions and keys of the participant, or one of them. `trading` turns its own kill switch.
+    /// The orders of all the participant's sessions and keys, or just the order `only`. `trading` also sets
+    /// the participant's own kill switch.
     Participant {
         only: Option<OrderId>,
         trading: Option<Trading>,
     },
-    /// Those of the session after so many milliseconds, unless another such request comes before. 0 calls it off. This node's own
-    /// switch is another one than that of the key, which any node moves.
+    /// A dead man's switch: cancels the session's orders after `ms` milliseconds unless it is renewed, and 0
+    /// disarms it. `is_of_node` selects this node's own switch instead of the key's, which all nodes share.
     SessionAfter {
         ms: u64,
         is_of_node: bool,

@@ -1,9 +1,10 @@
-//! A FIX session with the exchange. It tries one gateway after another until it is logged on, and reconnects
-//! when the connection is lost.
+//! A FIX session to the gateways, used before rules version 6. It tries the gateways in turn until it is
+//! logged on, and reconnects when the connection is lost.
 //!
-//! After a reconnect it asks for the outcome of every unanswered request ([`RequestKind::Status`]). So no
-//! request is blindly repeated, sequence numbers can start at 1 with every Logon, and a web node stores
-//! nothing on disk.
+//! After a reconnect, it queries the outcome of each unanswered order request ([`RequestKind::Status`])
+//! instead of blindly repeating it. Ledger requests and mass cancels are simply resent. FIX resend requests
+//! are thus unnecessary, so sequence numbers can reset to 1 at every Logon, and the session stores nothing on
+//! disk.
 
 use super::ledger::LedgerOutcome;
 use super::report::ReportReader;
@@ -33,29 +34,32 @@ const HEARTBEAT_SECS: u64 = 10;
 /// The time limits for connecting to a gateway and for its answer to a Logon.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const LOGON_TIMEOUT: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// A gateway whose host has failed closes no connection. If it is silent for this time while requests wait, it gets a TestRequest (1); if it
-/// stays silent for the second time, the session moves on. A gateway answers that also while it waits for the exchange.
+/// Detects a failed gateway host, which does not close its connections. After this much silence with requests
+/// outstanding, the session sends a TestRequest (1), and after another `PROBE_TIMEOUT` it fails over. A live
+/// gateway replies to a TestRequest even while it is waiting for the cluster.
 const PROBE_AFTER: Nanos = Nanos::from_millis(250);
 const PROBE_TIMEOUT: Nanos = Nanos::from_millis(750);
 /// The time limit for a write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause between two connection attempts.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
-/// A lost session is logged at once, and then after so many failed attempts.
+/// A lost session is logged immediately, and then once per this many failed attempts.
 const LOG_EVERY_FAILURES: u32 = 100;
 /// Nothing is resent, so the buffer for resends can be small.
 const OUTBOX_LIMITS: (usize, usize) = (4 << 10, 16);
-/// An OrderCancelReject (9) does not show whether the engine or a gateway rejected the request. An engine's
-/// event arrives within this time.
+/// How long to delay a rejection that may come from either the engine or a gateway, such as an
+/// OrderCancelReject (9). If it was the engine, its event arrives within this time and resolves the request
+/// first.
 const EVENT_COMES_WITHIN: Duration = Duration::from_millis(300);
-/// BusinessRejectReason (380) for a temporary condition. For orders it is OrdRejReason (103) 0 with a text.
+/// The BusinessRejectReason (380) for a temporary condition. For orders, the equivalent is OrdRejReason (103)
+/// = 0 with a text.
 const NOT_NOW: &[u8] = b"4";
 
 /// How a gateway with TLS is authenticated.
 #[derive(Clone)]
 pub(crate) struct TlsTrust {
     pub(crate) connector: TlsConnector,
-    /// The name in its certificate; its address if there is none.
+    /// The name expected in the gateway's certificate. If `None`, its IP address is used.
     pub(crate) name: Option<ServerName<'static>>,
 }
 
@@ -69,9 +73,10 @@ pub(crate) struct SessionConfig {
     pub(crate) exchange: String,
     /// Password (554), if the exchange requires one.
     pub(crate) password: Option<Secret>,
-    /// What a binary logon shows, so that the session may act for others with the same token, or for all keys.
+    /// The token presented at a binary logon. It lets the session act for other sessions with the same token
+    /// or, if trusted, for all API keys in the log.
     pub(crate) token: Secret,
-    /// It acts for the keys of the log.
+    /// Whether this session acts on behalf of the API keys stored in the log.
     pub(crate) is_trusted: bool,
     /// The gateways in the order in which they are tried.
     pub(crate) gateways: Vec<SocketAddr>,
@@ -95,17 +100,17 @@ pub(super) struct FixClient {
     pub(super) clock: Clock,
     pub(super) requests: Receiver<Vec<ExchangeRequest>>,
     pub(super) pending: Arc<PendingRequests>,
-    /// Requests to the ledger.
+    /// The pending ledger requests.
     pub(super) ledger: Arc<PendingRequests<LedgerOutcome>>,
     pub(super) reports: ReportReader,
     /// Whether the session is logged on.
     pub(super) is_up: Sender<bool>,
-    /// The sent requests by MsgSeqNum (34), from the oldest unanswered one on.
+    /// The sent requests with their MsgSeqNum (34), starting at the oldest unanswered one.
     sent: VecDeque<(u64, ExchangeRequest)>,
-    /// The request whose reports are arriving, and its order so far. The reports of a request are never
-    /// interrupted by others.
+    /// The request whose reports are arriving, and its order's state so far. The reports of different
+    /// requests are never interleaved.
     reporting: Option<(ClOrdId, OrderReport)>,
-    /// Since when the gateway has sent nothing although requests may wait, and whether it was probed then.
+    /// When the gateway's current silence began or, if `is_probed`, when the TestRequest was sent.
     silent_since: Nanos,
     is_probed: bool,
     /// The last reported event of the session.
@@ -161,7 +166,8 @@ impl FixClient {
             };
             let was_up = self.is_up.send_replace(false);
             let ConnectionEnd::Lost(why) = end else { return };
-            // The change to the binary protocol waits for this client to end, and a trusted session can no longer log on by FIX.
+            // Stop reconnecting once all handles are dropped. The switch to the binary protocol waits for
+            // this client to exit, and a trusted session can no longer log on over FIX.
             if self.requests.is_closed() {
                 return;
             }
@@ -195,7 +201,8 @@ impl FixClient {
             let deadline = session.next_deadline().into_iter().chain(self.silence_deadline(&session)).min();
             let due = deadline.map_or(Duration::from_secs(1), |at| Duration::from_nanos(at.since(now).0));
             tokio::select! {
-                // If this process stood still, what has arrived meanwhile counts before the time.
+                // Read before checking timers, so that a stall of this process is not mistaken for a silent
+                // gateway.
                 biased;
                 read = stream.read(&mut buffer) => match read? {
                     0 => return Err(ConnectionEnd::Lost("it closed the connection; does it know this CompID and password?".to_owned())),
@@ -207,7 +214,8 @@ impl FixClient {
                 requests = self.requests.recv(), if session.is_logged_on() => match requests {
                     Some(requests) => {
                         self.send_waiting(&mut session, requests);
-                        // Steady requests would never let the timer below expire.
+                        // Check here too, because a steady stream of requests would starve the timer branch
+                        // below.
                         self.check_silence(&mut session)?;
                     }
                     None => return Ok(ConnectionEnd::Shutdown),
@@ -224,7 +232,7 @@ impl FixClient {
         (self.silent_since, self.is_probed) = (self.clock.now(), false);
     }
 
-    /// When the gateway is probed, or given up.
+    /// When to probe a silent gateway or, if it has been probed already, to disconnect from it.
     fn silence_deadline(&self, session: &Session<MemoryOutbox>) -> Option<Nanos> {
         let limit = if self.is_probed { PROBE_TIMEOUT } else { PROBE_AFTER };
         let is_awaited = self.is_probed || self.has_unanswered();
@@ -263,7 +271,7 @@ impl FixClient {
         }
     }
 
-    /// Sends these requests and all others that wait, so that one write carries them.
+    /// Sends these requests and all others in the queue, so that they share one socket write.
     fn send_waiting(&mut self, session: &mut Session<MemoryOutbox>, first: Vec<ExchangeRequest>) {
         self.forget_answered();
         if !self.has_unanswered() && !self.is_probed {
@@ -331,10 +339,10 @@ impl FixClient {
     fn request_outcomes(&mut self, session: &mut Session<MemoryOutbox>) {
         for (_, request) in std::mem::take(&mut self.sent) {
             if matches!(request.kind, RequestKind::Ledger(_)) {
-                // The exchange executes it once, however often it comes.
+                // Have the router resend it. Ledger requests are idempotent.
                 self.ledger.resolve(self.config.session, request.cl_ord_id, LedgerOutcome::Lost);
             } else if matches!(request.kind, RequestKind::CancelAll(_)) {
-                // It may be repeated, and its outcome cannot be asked for.
+                // Have the router resend it. A mass cancel may be repeated, and has no status request.
                 self.pending.resolve(self.config.session, request.cl_ord_id, RequestOutcome::Lost);
             } else {
                 self.send(session, ExchangeRequest { kind: RequestKind::Status, ..request });
@@ -372,7 +380,7 @@ impl FixClient {
         }
     }
 
-    /// Handles a report of the exchange. A request is answered with its last one.
+    /// Handles an ExecutionReport (8) from the engine. A request is resolved on its last report.
     fn handle_report(&mut self, message: &Message<'_>) {
         let Some(report) = read_report(message) else { return };
         self.last_event = self.last_event.max(report.event);
@@ -408,7 +416,8 @@ impl FixClient {
         }
     }
 
-    /// Handles a reject by the engine, which its text shows. Returns false for any other text.
+    /// Resolves a request that the engine rejected, recognising the reason from Text (58). Returns false if
+    /// the text is not one of the engine's.
     fn handle_engine_reject(&self, message: &Message<'_>) -> bool {
         let text = message.get(tags::TEXT).and_then(|text| std::str::from_utf8(text).ok());
         let Some((name, reason)) = cl_ord_id(message).zip(text.and_then(fix::reject_texts::reject_reason))
@@ -421,7 +430,7 @@ impl FixClient {
         true
     }
 
-    /// Handles a session-level Reject (3), which names a message by its number only.
+    /// Handles a session-level Reject (3), which identifies the request only by its MsgSeqNum.
     fn handle_reject(&mut self, message: &Message<'_>) {
         let number = message.u64(tags::REF_SEQ_NUM).ok();
         let reason = String::from_utf8_lossy(message.get(tags::TEXT).unwrap_or_default()).into_owned();
@@ -453,7 +462,7 @@ fn cl_ord_id(message: &Message<'_>) -> Option<ClOrdId> {
     ClOrdId::key_of(message.get(tags::CL_ORD_ID)?).ok()
 }
 
-/// The order in an ExecutionReport (8). A refused one has no number.
+/// Parses the order's state from an ExecutionReport (8). A rejected order has no id, and gets 0.
 fn read_report(message: &Message<'_>) -> Option<OrderReport> {
     let number = |tag| message.u64(tag).ok();
     let quantity = |tag| message.get(tag).and_then(units).map(Qty);
@@ -477,7 +486,8 @@ fn read_report(message: &Message<'_>) -> Option<OrderReport> {
     })
 }
 
-/// A quantity in the smallest unit of its instrument. The gateway writes all of its decimals.
+/// Parses a quantity into the instrument's smallest unit. The gateway always writes all decimals, so dropping
+/// the point is enough.
 fn units(text: &[u8]) -> Option<u64> {
     std::str::from_utf8(text).ok()?.replacen('.', "", 1).parse().ok()
 }
@@ -489,7 +499,7 @@ mod tests {
 
     const SESSION: SessionId = SessionId(3);
 
-    /// A client whose requests `a` and `b` are pending, and a function that hands it reports.
+    /// Feeds reports to a client with the pending requests `a` and `b`, and returns their outcomes.
     fn reported(reports: &[&str]) -> Vec<Option<RequestOutcome>> {
         let pending = Arc::<PendingRequests>::default();
         let name = |text: &str| ClOrdId::new(text.as_bytes()).expect("short");

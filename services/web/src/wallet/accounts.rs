@@ -1,5 +1,7 @@
-//! The accounts of the ledger in memory: tens of millions of them, so each has its name once, and room for the one
-//! currency that most have.
+//! The in-memory table of client-opened ledger accounts.
+//!
+//! It must hold tens of millions of accounts, so each name is stored only once, and only the first currency's
+//! balance is inline, since most accounts have just one. Rarer data lives in side maps.
 
 use super::Posting;
 use hashbrown::HashTable;
@@ -12,14 +14,15 @@ use wire::terms::{AccountStatus, Overdraft};
 use wire::{AccountId, AccountName, AttachmentKind, Attachments, CurrencyId, Money, ParticipantId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// Accounts in one piece of memory. A piece never moves, so that more accounts never cause a pause.
+/// The number of accounts per chunk. Chunks are never reallocated, so growth causes no pause.
 const CHUNK_LEN: usize = 1 << 14;
-/// The index of names consists of as many tables, which grow one by one.
+/// The name index is split into this many hash tables, so that each resize rehashes only a small part.
 const NAME_TABLES: usize = 1 << 10;
-/// So many postings of a balance lie between two of which the place is kept in memory.
+/// For every this many postings of a balance, one record number is kept in memory as a starting point for
+/// history searches.
 pub(super) const CHECKPOINT_INTERVAL: u32 = 256;
 
-/// An account with one currency.
+/// An account, with the balance of its first currency inline.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 struct Account {
@@ -27,7 +30,7 @@ struct Account {
     owner: ParticipantId,
     status: AccountStatus,
     overdraft: Overdraft,
-    /// The first currency that it has had; 0 for none.
+    /// The currency of `balance`: the first that the account has held, or 0 if none.
     currency: CurrencyId,
     balance: Balance,
 }
@@ -37,15 +40,15 @@ struct Account {
 #[repr(C, packed)]
 struct Balance {
     available: Money,
-    /// The number of its last posting in the owner's log, from 1; 0 for none.
+    /// The record number of this balance's latest posting in the owner's log, plus one. 0 means none.
     last: u64,
-    /// The number of its postings.
+    /// How many postings this balance has.
     postings: u32,
     /// See [`Funds::credits`].
     credits: u128,
 }
 
-// With its places in the index of names and in the list of its owner, an account takes 86 bytes.
+// Including its entries in the name index and its owner's list, an account takes about 86 bytes.
 const _: () = assert!(size_of::<Account>() == 72);
 
 /// Money in one currency.
@@ -53,28 +56,28 @@ const _: () = assert!(size_of::<Account>() == 72);
 pub(crate) struct Funds {
     pub(crate) available: Money,
     pub(crate) withheld: Money,
-    /// All that it has received, modulo 2^128.
+    /// The total credits to this balance, modulo 2^128.
     pub(crate) credits: u128,
 }
 
 impl Funds {
-    /// All that it has paid, modulo 2^128.
+    /// The total debits from this balance, modulo 2^128.
     pub(crate) fn debits(self) -> u128 {
         self.credits.wrapping_sub(self.available.0.wrapping_add(self.withheld.0).cast_unsigned())
     }
 }
 
-/// How the postings of a balance are found.
+/// The entry points into one balance's backward-linked list of postings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PostingChain {
     pub(crate) currency: CurrencyId,
-    /// The number of the last posting, from 1; 0 for none.
+    /// The record number of the latest posting, plus one. 0 means none.
     pub(crate) last: u64,
-    /// The numbers of some postings, in ascending order.
+    /// The record number of every `CHECKPOINT_INTERVAL`th posting, in ascending order.
     pub(crate) checkpoints: Vec<u64>,
 }
 
-/// All accounts, numbered from `first` on.
+/// All client-opened accounts. Their ids are consecutive, starting at `first`.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Accounts {
     seed: u64,
@@ -82,15 +85,15 @@ pub(crate) struct Accounts {
     chunks: Vec<Vec<Account>>,
     /// The indices of accounts by their names.
     names: Vec<HashTable<u32>>,
-    /// The indices of accounts in the order in which they were opened.
+    /// Each owner's account indices, in opening order.
     owned: BTreeMap<ParticipantId, Vec<u32>>,
-    /// Balances in further currencies.
+    /// Balances in currencies other than an account's first.
     further: BTreeMap<(AccountId, CurrencyId), Balance>,
-    /// What is withheld, where that is not 0.
+    /// The reserved amounts. Zero entries are removed.
     withheld: BTreeMap<(AccountId, CurrencyId), Money>,
-    /// What accounts of the configuration may do, where an operator has changed that.
+    /// The status of each configured account for which an operator has changed it.
     trading: BTreeMap<AccountId, (AccountStatus, Overdraft)>,
-    /// Accounts that have moved, with the account that stands for their cluster here.
+    /// Maps each account that has moved to another cluster to that cluster's transit account.
     pub(crate) moved: BTreeMap<AccountId, AccountId>,
     /// The number of every 256th posting of a balance.
     checkpoints: BTreeMap<(AccountId, CurrencyId), Vec<u64>>,
@@ -103,12 +106,14 @@ fn hash(seed: u64, name: AccountName) -> u64 {
     XxHash3_64::oneshot_with_seed(seed, IntoBytes::as_bytes(&name))
 }
 
-/// The table of a name. Within a table the lowest and the highest bits of the hash tell names apart.
+/// Selects a name's table by the middle bits of its hash, because the table itself uses the lowest and
+/// highest bits.
 fn table_of(hash: u64) -> usize {
     (hash >> 32) as usize % NAME_TABLES
 }
 
-/// Released checkpoints lack the last field, `credits`. It is saved with [`Accounts::save_additions`].
+/// Implements `Persist` without the last field, `credits`, to stay compatible with older checkpoints.
+/// [`Accounts::save_additions`] saves that field.
 macro_rules! persist_without_credits {
     ($($name:ty),*) => {$(
         impl Persist for $name {
@@ -129,7 +134,7 @@ macro_rules! persist_without_credits {
 persist_without_credits!(Account, Balance);
 
 impl Persist for Accounts {
-    /// The index of names and the lists of the owners follow from the accounts.
+    /// Omits the name index and the owners' lists, which are rebuilt on loading.
     fn save(&self, to: &mut Vec<u8>) {
         (self.seed, self.first).save(to);
         self.len().save(to);
@@ -155,7 +160,7 @@ impl Persist for Accounts {
 }
 
 impl Accounts {
-    /// Writes what released checkpoints do not have.
+    /// Saves the fields that the oldest checkpoint format lacks.
     pub(crate) fn save_additions(&self, to: &mut Vec<u8>) {
         let balances = self.chunks.iter().flatten().map(|account| &account.balance);
         balances.chain(self.further.values()).for_each(|balance| { balance.credits }.save(to));
@@ -182,7 +187,7 @@ impl Accounts {
         self.chunks.last().map_or(0, |last| (self.chunks.len() - 1) * CHUNK_LEN + last.len())
     }
 
-    /// An account was opened. Their numbers follow each other.
+    /// Adds a newly opened account. Account ids must be consecutive.
     pub(super) fn open(&mut self, opened: &AccountOpened) {
         let len = self.len();
         if len == 0 {
@@ -203,7 +208,7 @@ impl Accounts {
         });
     }
 
-    /// Adds an account behind all others.
+    /// Appends an account, and indexes it by name and owner.
     fn push(&mut self, account: Account) {
         let len = self.len();
         let Ok(index) = u32::try_from(len) else { return };
@@ -254,7 +259,7 @@ impl Accounts {
         own.map(move |((_, id), (lowest, highest))| (*id, set(*lowest, NO_LOWEST), set(*highest, NO_HIGHEST)))
     }
 
-    /// An operator or the owner has changed an account.
+    /// Applies a change to an account's status, limits or metadata.
     pub(super) fn change(&mut self, changed: &AccountStatusChanged, attachments: Attachments<'_>) {
         match Action::of_event(attachments) {
             None | Some(Action::SetStatus(_)) => self.change_status(changed),
@@ -273,7 +278,7 @@ impl Accounts {
         self.moved.remove(&{ changed.account });
     }
 
-    /// An account is in another cluster from now on.
+    /// Marks an account as moved to another cluster.
     pub(super) fn move_away(&mut self, moved: &AccountMoved) {
         if let Some(account) = self.account_mut(moved.account) {
             (account.status, account.overdraft) = (AccountStatus::ReceiveOnly, Overdraft::Refused);
@@ -281,7 +286,7 @@ impl Accounts {
         }
     }
 
-    /// The cluster where an account is now, if that is another one.
+    /// The cluster to which an account has moved, if any.
     pub(crate) fn moved_to(&self, account: AccountId) -> Option<String> {
         self.name(*self.moved.get(&account)?)?.cluster()
     }
@@ -290,7 +295,7 @@ impl Accounts {
         account_at(&self.chunks, account.0.checked_sub(self.first.0)?)
     }
 
-    /// Starts to load an account.
+    /// Prefetches an account into the CPU cache.
     pub(crate) fn prefetch(&self, account: AccountId) {
         if let Some(account) = self.account(account) {
             memory::prefetch_bytes(account.as_bytes());
@@ -314,20 +319,20 @@ impl Accounts {
         self.account(account).map(|account| account.name)
     }
 
-    /// The participant that owns an account of the ledger.
+    /// The owner of a client-opened account. `None` for a configured account.
     pub(crate) fn owner_of(&self, account: AccountId) -> Option<ParticipantId> {
         self.account(account).map(|account| account.owner)
     }
 
-    /// What any account may do with its money.
+    /// The status and overdraft setting of a client-opened or configured account.
     pub(crate) fn status(&self, account: AccountId) -> (AccountStatus, Overdraft) {
         let opened = self.account(account).map(|account| (account.status, account.overdraft));
         let changed = || self.trading.get(&account).copied();
         opened.or_else(changed).unwrap_or((AccountStatus::Open, Overdraft::Refused))
     }
 
-    /// The accounts of a participant, the newest first, from the one before the `before`th on, with their numbers in
-    /// the order of opening.
+    /// A participant's accounts, newest first, each with its index in opening order. Only indices below
+    /// `before` are returned.
     pub(crate) fn owned_by(
         &self,
         owner: ParticipantId,
@@ -339,8 +344,9 @@ impl Accounts {
         numbered.map(|(number, index)| (number as u64, AccountId(self.first.0 + index)))
     }
 
-    /// Takes a posting, which gets this number in the owner's log, from 0. Returns the number of the posting before it
-    /// in the same balance, from 1, and its own place there. Both are 0 if no balance is kept here.
+    /// Updates a balance from the posting that will be record `number` of the owner's log. Returns the
+    /// posting's `previous` link and its ordinal `nth`, both 1-based. Both are 0 if the posting changes no
+    /// balance in this table.
     pub(super) fn post(&mut self, posting: &Posting, number: u64) -> (u64, u32) {
         let (account, currency) = (posting.account, posting.currency);
         if !posting.changes_account() || self.account(account).is_none() {
@@ -364,7 +370,7 @@ impl Accounts {
         };
     }
 
-    /// An order has withheld or released money.
+    /// Updates a balance after an order has reserved or released funds, which creates no posting.
     pub(super) fn set_funds(
         &mut self,
         (account, currency): (AccountId, CurrencyId),
@@ -383,7 +389,7 @@ impl Accounts {
         self.owned.get(&owner)?.first().map(|index| AccountId(self.first.0 + index))
     }
 
-    /// The money of all accounts, available and withheld, by currency. It takes time in proportion to their number.
+    /// The sum of all available and reserved balances, by currency. This scans every account.
     pub(crate) fn totals(&self) -> BTreeMap<CurrencyId, i128> {
         let first = self.chunks.iter().flatten().map(|account| (account.currency, account.balance.available));
         let further = self.further.iter().map(|((_, currency), balance)| (*currency, balance.available));
@@ -396,7 +402,8 @@ impl Accounts {
         totals
     }
 
-    /// Adds what a posting has credited to the total of its balance, and returns that total; 0 if no balance is kept here.
+    /// Adds a posting's credit to its balance's total credits, and returns the new total. Returns 0 if the
+    /// posting changes no balance in this table.
     pub(super) fn add_credit(&mut self, posting: &Posting) -> u128 {
         if !posting.changes_account() {
             return 0;
@@ -414,11 +421,11 @@ impl Accounts {
         if { account.currency } != currency {
             return Some(self.further.entry((id, currency)).or_default());
         }
-        // Borrowed again, since the first borrow would last for both branches.
+        // Look the account up again: returning the first borrow would extend it over the branch above.
         self.account_mut(id).map(|account| &mut account.balance)
     }
 
-    /// What is withheld of an account of the ledger.
+    /// The reserved balance of a client-opened account.
     pub(super) fn withheld(&self, account: AccountId, currency: CurrencyId) -> Money {
         self.withheld.get(&(account, currency)).copied().unwrap_or_default()
     }
@@ -430,7 +437,7 @@ impl Accounts {
         first.into_iter().chain(further.map(|((_, currency), balance)| (*currency, *balance)))
     }
 
-    /// The money of an account of the ledger, by currency.
+    /// The balances of a client-opened account, by currency.
     pub(crate) fn funds(&self, account: AccountId) -> Vec<(CurrencyId, Funds)> {
         let of = |(currency, balance): (CurrencyId, Balance)| {
             let withheld = self.withheld(account, currency);
@@ -439,7 +446,7 @@ impl Accounts {
         self.all_balances(account).map(of).collect()
     }
 
-    /// How the postings of an account are found, by currency.
+    /// The entry points into an account's postings, one chain per currency.
     pub(crate) fn chains(&self, account: AccountId) -> Vec<PostingChain> {
         let of = |(currency, balance): (CurrencyId, Balance)| {
             let checkpoints = self.checkpoints.get(&(account, currency)).cloned().unwrap_or_default();

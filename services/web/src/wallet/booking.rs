@@ -1,4 +1,8 @@
-//! Turns the events of the ledger into postings.
+//! Turns committed ledger events into postings.
+//!
+//! Each side of a transfer is appended to the log of that account's owner, with the resulting balance that
+//! the engine reported. A request that consumes its id is also recorded in the requester's log and indexed,
+//! even if it was rejected, so that lookups and retries can find its outcome.
 
 use super::details::{self, DetailsRange};
 use super::{IdKind, Posting, PostingKind, Wallet, postings};
@@ -14,7 +18,7 @@ use wire::event::{
 use wire::terms::{HoldAction, Transfer, TransferMode};
 use wire::{AccountId, Attachments, ClOrdId, CurrencyId, ExtraEvent, Money, ParticipantId};
 
-/// What the further events of a request need of its first one.
+/// State carried over from a request's first event to its later ones.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LastRequest {
     details: DetailsRange,
@@ -22,7 +26,7 @@ pub(super) struct LastRequest {
     indexed: (ParticipantId, ClOrdId),
 }
 
-/// Where a posting was written: the owner of the log, and the number there.
+/// A posting's location: the log's owner and the record number.
 type Place = (ParticipantId, u64);
 
 /// Writes the postings of one event into the logs of the accounts' owners.
@@ -32,15 +36,15 @@ pub(super) struct Booking<'a> {
     history: &'a mut History,
     attachments: Attachments<'a>,
     step: Option<Step>,
-    /// The participant whose id the request uses.
+    /// The participant in whose namespace the request's id lies.
     requester: Option<ParticipantId>,
     blank: Posting,
-    /// The transfers of a compact event. The ledger has applied all of them.
+    /// All transfers of the event, if it is a compact one. `ledger` has already applied every one of them.
     compact: Option<CompactTransfers<'a>>,
 }
 
 impl<'a> Booking<'a> {
-    /// Applies an event that is no drop copy.
+    /// Books an event, which must not be a drop copy.
     pub(super) fn apply(
         wallet: &'a mut Wallet,
         ledger: &'a Ledger,
@@ -70,7 +74,7 @@ impl<'a> Booking<'a> {
         }
     }
 
-    /// Applies a compact event.
+    /// Books a compact event, which reports several transfers at once.
     pub(super) fn apply_transfers(
         wallet: &'a mut Wallet,
         ledger: &'a Ledger,
@@ -103,7 +107,8 @@ impl<'a> Booking<'a> {
         }
     }
 
-    /// Returns the id of the request, if the event is its first one and it was executed.
+    /// Writes an event's postings. Returns the id of an executed request that may still need a record in the
+    /// requester's log.
     fn book(&mut self, data: &EventData<'_>) -> Option<ClOrdId> {
         match *data {
             EventData::AccountOpened(body) => {
@@ -134,7 +139,7 @@ impl<'a> Booking<'a> {
         None
     }
 
-    /// Stores the details of a participant's request, and returns what all its postings share.
+    /// Stores a request's attachments, and returns a template with the fields that all its postings share.
     fn begin(&mut self, requester: Option<ParticipantId>) -> Posting {
         let requester = requester.unwrap_or_default();
         let details = details::store(self.history, self.attachments);
@@ -165,7 +170,8 @@ impl<'a> Booking<'a> {
         self.attachments.value::<Custodian>().map(|custodian| custodian.participant)
     }
 
-    /// Writes the posting of the account that pays, and returns where its request is found.
+    /// Writes the debit posting, plus a copy to the custodian's log if a custodian made the request. Returns
+    /// the location under which to index the request.
     fn push_debit(&mut self, posting: Posting) -> Option<Place> {
         let place = self.push_to_owner(posting);
         let copy = Posting { detail: postings::CUSTODY, ..posting };
@@ -180,7 +186,8 @@ impl<'a> Booking<'a> {
         }
     }
 
-    /// Keeps the fingerprint of a request that has no posting in the log of its participant.
+    /// Writes an `Executed` record for a request that left no posting in the requester's log, so that its id
+    /// and fingerprint can still be looked up.
     fn executed(&mut self, id: ClOrdId) {
         let uses_id = self.step.is_some_and(|step| step.has(Step::USES_ID));
         let Some(requester) = self.requester.filter(|_| uses_id) else { return };
@@ -197,7 +204,8 @@ impl<'a> Booking<'a> {
         }
     }
 
-    /// Records the outcome of the transfer that this event settles, if it is a repair's debit or return.
+    /// If this event is a repair's debit or refund, records the outcome of the cross-cluster transfer that it
+    /// settles.
     fn mark_repaired(&mut self, id: ClOrdId, amount: Money, has_arrived: bool) {
         if let Some(settled) =
             transit::Remittance::settled_by(self.attachments).filter(|settled| settled.id != id)
@@ -209,7 +217,7 @@ impl<'a> Booking<'a> {
     }
 
     fn money_moved(&mut self, body: &MoneyMoved) {
-        // The movements of trading accounts have a log of their own.
+        // Skip configured accounts, whose deposits and withdrawals go to a separate log.
         let Some(owner) = self.wallet.accounts.owner_of(body.account) else { return };
         let (kind, sign) = match body.direction {
             Transfer::Deposit => (PostingKind::Deposit, 1),
@@ -274,14 +282,15 @@ impl<'a> Booking<'a> {
         self.mark_repaired(body.id, body.amount, true);
     }
 
-    /// Writes the other side of a posting.
+    /// Writes the credit posting that matches a debit posting.
     fn credit(&mut self, debit: Posting, amount: Money, available: Money) -> Option<Place> {
         let (account, other) = (debit.other, debit.account);
         let withheld = self.withheld(account, debit.currency, available);
         self.push_to_owner(Posting { account, other, amount, available, withheld, ..debit })
     }
 
-    /// What is withheld of an account that has received money. Events have only what is available.
+    /// The reserved balance of a credited account. It must be derived, because events report only that
+    /// account's available balance.
     fn withheld(&self, account: AccountId, currency: CurrencyId, available: Money) -> Money {
         let Some(total) = self.ledger.money.get(&(account, currency)) else {
             return self.wallet.accounts.withheld(account, currency);
@@ -304,7 +313,7 @@ impl<'a> Booking<'a> {
             HoldAction::Void => (PostingKind::Void, released),
             HoldAction::Expire => (PostingKind::Expire, released),
         };
-        // For a hold that the state lacks; see `Wallet::is_partial`.
+        // Fallback values in case the state lacks the hold; see `Wallet::is_partial`.
         let Label { code, reference } = self.attachments.value().unwrap_or_default();
         let posting = Posting {
             account: body.debit,
@@ -326,7 +335,8 @@ impl<'a> Booking<'a> {
         self.remember(place, IdKind::Resolution, body.hold);
         if let Some(sent) = place.and_then(|(owner, _)| self.wallet.sent.remove(owner, body.hold)) {
             if kind == PostingKind::Post {
-                // So the account has the same id here as the one for this cluster has there.
+                // Book the transit account's side under `credit_id`, so that the matching transit postings in
+                // both clusters have the same id.
                 let posting = Posting { id: sent.credit_id, ..posting };
                 let place = self.credit(posting, posted, body.credit_available);
                 self.remember(place, IdKind::Request, sent.credit_id);
@@ -366,7 +376,8 @@ impl<'a> Booking<'a> {
             ..self.blank
         };
         let mut place = self.push_to_owner(posting);
-        // The log of the participant that has sent the request has all of its legs.
+        // Copy another participant's leg to the requester's log, without its balances, so that this log has
+        // the whole transfer.
         if owner != Some(requester) {
             let (available, withheld) = (Money(0), Money(0));
             let posting = Posting { kind: PostingKind::ForeignLeg, available, withheld, ..posting };
@@ -377,15 +388,16 @@ impl<'a> Booking<'a> {
         }
     }
 
-    /// A refusal by the rules is final, so its id is known from then on.
+    /// Records a final rejection, which consumes the request's id. Retryable rejections leave no record.
     fn transfer_rejected(&mut self, body: &TransferRejected) {
         let uses_id = self.step.map_or_else(|| is_final(body), |step| step.has(Step::USES_ID));
         let Some(requester) = self.requester.filter(|_| uses_id) else { return };
-        // Released postings have no leg, and a replay yields the same bytes as their conversion.
+        // Release 0.1 did not record the leg. Omit it for events without a step, so that a replay yields the
+        // same bytes as converting the old postings.
         let leg = if self.step.is_some() { body.leg } else { 0 };
         let (id, reason, detail) =
             (body.id, body.reason as u8, body.detail().map_or(0, |detail| detail as u8));
-        // A request that names itself only uses up its id.
+        // A void that names its own id as the hold serves only to consume that id, so record no hold for it.
         let hold = match Action::of_event(self.attachments) {
             Some(Action::Resolve(asked)) if asked.hold != id => asked.hold,
             _ => ClOrdId::default(),
@@ -404,7 +416,7 @@ impl<'a> Booking<'a> {
     }
 }
 
-/// Whether a refusal under rules 3 to 5 has used its id for the first time.
+/// Whether a rejection under rules versions 3 to 5 consumed a previously unused id.
 fn is_final(refusal: &TransferRejected) -> bool {
     let is_passing = matches!(
         refusal.reason,
@@ -419,7 +431,7 @@ fn is_final(refusal: &TransferRejected) -> bool {
             | RejectReason::Quarantined
             | RejectReason::UnknownParticipant
     );
-    // Consistent reads send a request with such an id, only to learn the position of the log.
+    // Exclude the probes that consistent reads send to learn the log's position.
     let is_probe = zerocopy::IntoBytes::as_bytes(&{ refusal.id }).starts_with(b"~>X");
     !is_passing && !is_probe && { refusal.first }.0 == 0
 }

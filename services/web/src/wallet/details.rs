@@ -1,5 +1,5 @@
-//! What a request has attached, such as its metadata. It has no fixed length, so it is in a log of bytes, and the postings of the request
-//! refer to it.
+//! Stores requests' attachments, such as metadata. Postings have a fixed size, so attachments go to a
+//! separate byte log, and postings refer to them by offset.
 
 use super::Posting;
 use crate::history::{History, LogKey, LogView};
@@ -22,7 +22,7 @@ const STORED: [AttachmentKind; 11] = [
     AttachmentKind::Reference,
 ];
 
-/// Where the details of a posting are in the log. Most have none.
+/// The location of a posting's details in the details log. Empty for most postings.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -32,7 +32,7 @@ pub(crate) struct DetailsRange {
     len: u16,
 }
 
-/// Stores those of an event's attachments that are kept.
+/// Appends an event's attachments of the `STORED` kinds to the details log, and returns their location.
 pub(super) fn store(history: &mut History, attachments: Attachments<'_>) -> DetailsRange {
     if attachments.is_empty() {
         return DetailsRange::default();
@@ -58,7 +58,7 @@ pub(super) fn store(history: &mut History, attachments: Attachments<'_>) -> Deta
 pub(crate) struct Details(Vec<u8>);
 
 impl Details {
-    /// Replaces the key of an id or a name by its string, if that is here.
+    /// Replaces a hashed id or account name with its full string, if the request attached it.
     pub(crate) fn expand(&self, shown: &mut String) {
         let key = wire::ClOrdId::new(shown.as_bytes()).ok();
         if let Some(string) = key.and_then(|key| self.attachments().attached_string(key)) {
@@ -66,7 +66,7 @@ impl Details {
         }
     }
 
-    /// The text behind the request's reference.
+    /// The request's reference text. The posting itself stores only its hash.
     pub(crate) fn reference(&self) -> Option<&str> {
         str::from_utf8(self.attachments().get(AttachmentKind::Reference)?).ok()
     }
@@ -85,7 +85,7 @@ impl DetailsLog {
         Self(history.log(LogKey::Details))
     }
 
-    /// Those of a posting.
+    /// Reads a posting's details.
     ///
     /// # Errors
     /// The node lacks them, or the file cannot be read.

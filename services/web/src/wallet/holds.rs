@@ -1,4 +1,5 @@
-//! The open holds, money for other clusters included. They are a part of the state, so a node knows them even if it lacks their postings.
+//! The open holds, including cross-cluster transfers in flight. They are part of the checkpointed state, so a
+//! node knows them even if it lacks the history files with their postings.
 
 use super::{Posting, PostingKind};
 use persist::{Malformed, Persist, Reader};
@@ -8,13 +9,14 @@ use wire::{ClOrdId, ParticipantId};
 /// The posting of each open hold.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OpenHolds {
-    /// By owner and the number in its log. Boxed, since the nodes of a map that grows at its end are half empty.
+    /// Keyed by owner and record number. The postings are boxed, because appending to a B-tree leaves its
+    /// nodes half empty.
     postings: BTreeMap<(ParticipantId, u64), Box<Posting>>,
     numbers: BTreeMap<(ParticipantId, ClOrdId), u64>,
 }
 
 impl OpenHolds {
-    /// Keeps a posting with this number in its owner's log, if it opens a hold.
+    /// Tracks the posting if it opens a hold. `number` is its record number in the owner's log.
     pub(super) fn open(&mut self, owner: ParticipantId, number: u64, posting: &Posting) {
         if matches!(posting.kind, PostingKind::Hold | PostingKind::Sent) {
             self.postings.insert((owner, number), Box::new(*posting));
@@ -22,7 +24,8 @@ impl OpenHolds {
         }
     }
 
-    /// Removes the hold that a posting ends, and returns that posting with the hold's place, code and reference.
+    /// Removes the hold that `end` resolves. Returns `end` with a link to the hold's posting, and with the
+    /// hold's code and reference.
     pub(super) fn close(&mut self, end: Posting) -> Posting {
         let owner = end.requester;
         let Some(number) = self.numbers.remove(&(owner, end.hold)) else { return end };
@@ -35,7 +38,7 @@ impl OpenHolds {
         self.postings.get(&(owner, *self.numbers.get(&(owner, id))?)).map(|posting| &**posting)
     }
 
-    /// The open holds of a participant before this number of its log, the newest first, with their numbers.
+    /// A participant's open holds with record numbers below `before`, newest first.
     pub(crate) fn before(&self, owner: ParticipantId, before: u64) -> impl Iterator<Item = (u64, &Posting)> {
         let own = self.postings.range((owner, 0)..(owner, before));
         own.rev().map(|((_, number), posting)| (*number, &**posting))

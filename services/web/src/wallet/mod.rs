@@ -1,24 +1,27 @@
-//! The accounts of the ledger and their past, according to the events.
+//! The read model of the ledger: accounts and their history, derived from the committed events.
+//!
+//! Current balances are held in memory. Postings and their indexes are stored on disk, because they grow with
+//! every transfer.
 //!
 //! | file | job |
 //! |---|---|
 //! | `accounts` | names, owners and balances, in memory |
-//! | `postings` | every change of a balance, in one log for each participant; balances at a past moment |
-//! | `booking`, `positions` | the postings of an event, and their position in the log |
+//! | `postings` | every balance change, in one log per participant; past balances |
+//! | `booking`, `positions` | turn events into postings, and assign their log positions |
 //! | `trades` | the postings of trades |
 //! | `details` | metadata and other attachments of requests |
-//! | `transfers` | where the request with an id stands in these logs |
-//! | `references` | the postings with a reference |
-//! | `statement` | the postings together with all other changes of a participant's accounts |
-//! | `retention` | which postings outlive `[archive] postings` |
+//! | `transfers` | the index from request id to posting |
+//! | `references` | the index from reference to postings |
+//! | `statement` | merges the postings with all other changes to a participant's accounts |
+//! | `retention` | decides which postings outlive `[archive] postings` |
 //! | `holds` | the open holds |
-//! | `sent_money` | money that is on its way to other clusters |
-//! | `upgrade` | the conversion of released postings |
+//! | `sent_money` | cross-cluster transfers in flight |
+//! | `upgrade` | converts postings written by release 0.1 |
 //!
 //! # Invariants
-//! - An account takes the same memory whatever was transferred. All that grows with transfers is on disk, but for one
-//!   number for each 256 postings of an account, and the id of each reversed transfer.
-//! - The logs are a function of the events, as the rest of the history.
+//! - An account's memory use does not depend on its transfers. Everything that grows with transfers is on
+//!   disk, except for one record number per 256 postings of an account, and the id of each reversed transfer.
+//! - Like the rest of the history, the logs are a deterministic function of the events.
 
 mod accounts;
 mod booking;
@@ -59,7 +62,7 @@ use std::path::Path;
 use wire::event::Event;
 use wire::{AccountId, AccountName, ClOrdId, Money, Outbound, ParticipantId};
 
-/// The ledger up to one event.
+/// The ledger's state as of the last applied event.
 #[derive(Clone, Debug)]
 pub(crate) struct Wallet {
     pub(crate) accounts: Accounts,
@@ -69,13 +72,15 @@ pub(crate) struct Wallet {
     pub(crate) sent: SentMoney,
     /// The requests that were reversed.
     pub(crate) reversed: BTreeSet<(ParticipantId, ClOrdId)>,
-    /// The cross-cluster transfers that a repair has settled under another id: their receivers and amounts, and whether the money has arrived there.
+    /// The cross-cluster transfers that a repair has settled under a different id, as (credit account,
+    /// amount, whether the money reached the destination).
     pub(crate) repaired: BTreeMap<(ParticipantId, ClOrdId), (AccountName, Money, bool)>,
     /// The participants that may pay from the accounts of others.
     pub(crate) custodians: BTreeSet<ParticipantId>,
-    /// The names of accounts that 20 bytes cannot hold.
+    /// The full names of accounts whose names do not fit in 20 bytes.
     pub(crate) long_names: BTreeMap<AccountId, Bytes>,
-    /// It began with a released checkpoint without all its postings, so totals are wrong and open holds are lacking.
+    /// Whether the state was upgraded from an old checkpoint without all its postings. If so, the credit and
+    /// debit totals are wrong and open holds may be missing.
     pub(crate) is_partial: bool,
     positions: Positions,
     last_request: LastRequest,
@@ -115,7 +120,7 @@ impl Wallet {
         [&mut self.transfers, &mut self.references]
     }
 
-    /// Sets a number that no client knows, so that none can choose names or ids that are slow to find.
+    /// Sets the hash seed. It must be unknown to clients, so that they cannot choose colliding names or ids.
     pub(crate) fn set_seed(&mut self, seed: u64) {
         self.accounts.set_seed(seed);
         self.indexes_mut().into_iter().for_each(|index| index.set_seed(seed));
@@ -126,7 +131,7 @@ impl Wallet {
         self.sent.set_cluster(name);
     }
 
-    /// Keeps in this directory what does not fit in memory. It must exist.
+    /// Stores the index files in `directory`, which must exist.
     pub(crate) fn use_directory(&mut self, directory: &Path) {
         self.indexes_mut().into_iter().for_each(|index| index.use_directory(directory.into()));
     }
@@ -142,10 +147,12 @@ impl Wallet {
         }
     }
 
-    /// Appends a posting to the log of a participant, where it gets this number, with the total of its balance.
+    /// Appends a posting to a participant's log as record `number`, after filling in its balance's total
+    /// credits.
     fn append(&mut self, history: &mut History, (owner, number): (ParticipantId, u64), posting: Posting) {
         let posting = Posting { credits: self.accounts.add_credit(&posting), ..posting };
-        // A custodian's hold is its own.
+        // Track a hold only under its requester. A custodian's hold belongs to the custodian, not to the
+        // account's owner.
         if [owner, ParticipantId(0)].contains(&{ posting.requester }) {
             self.holds.open(owner, number, &posting);
         }
@@ -153,7 +160,7 @@ impl Wallet {
         history.push(LogKey::Postings(owner), &posting);
     }
 
-    /// Keeps a change that is no posting.
+    /// Records an account change that is not a posting.
     pub(crate) fn append_further(
         &mut self,
         history: &mut History,
@@ -166,7 +173,8 @@ impl Wallet {
         }
     }
 
-    /// The id of the transfer that has reversed the request of a posting. A posted hold may be named by either of its ids.
+    /// The id of the reversal of a posting's request, if it was reversed. A posted hold may have been
+    /// reversed under the hold's id or the post's.
     pub(crate) fn reversal_of(&self, posting: &Posting) -> Option<ClOrdId> {
         let ids = match posting.kind {
             PostingKind::Transfer | PostingKind::Leg | PostingKind::ForeignLeg | PostingKind::Hold => {
@@ -179,10 +187,12 @@ impl Wallet {
         Some(ClOrdId::of_reversal(original))
     }
 
-    /// Whether the money of a cross-cluster transfer has arrived, if a repair has decided that.
+    /// Whether a cross-cluster transfer reached its destination according to a repair. `None` if no repair
+    /// has settled it.
     pub(crate) fn repair_of(&self, sent: &Posting) -> Option<bool> {
         let (receiver, amount, has_arrived) = *self.repaired.get(&(sent.requester, sent.id))?;
-        // After a loss, the id may have been used for another transfer.
+        // Compare the account and amount too: after a loss of history, the id may have been reused for a
+        // different transfer.
         (sent.account_there() == Some(receiver) && { sent.amount }.0 == -amount.0).then_some(has_arrived)
     }
 
@@ -191,7 +201,7 @@ impl Wallet {
         &self.changed
     }
 
-    /// The account with this name, which is a number for an account of the configuration.
+    /// Finds an account by name. A configured account's name is its number.
     pub(crate) fn find(&self, ledger: &Ledger, name: AccountName) -> Option<AccountId> {
         self.accounts.find(name).or_else(|| {
             let account = trading_account(name)?;
@@ -199,12 +209,12 @@ impl Wallet {
         })
     }
 
-    /// The name of an account. An account of the configuration is named by its number.
+    /// An account's name. A configured account's name is its number.
     pub(crate) fn name(&self, account: AccountId) -> String {
         self.short_name(account).into()
     }
 
-    /// The same without an allocation if it is short.
+    /// An account's name, without allocating if it is short.
     pub(crate) fn short_name(&self, account: AccountId) -> SmolStr {
         if let Some(Bytes(name)) = self.long_names.get(&account) {
             return String::from_utf8_lossy(name).into();
@@ -218,7 +228,7 @@ impl Wallet {
     }
 }
 
-/// The account of the configuration that this name means: it consists of digits only.
+/// Parses an all-digit name as the id of a configured account.
 pub(crate) fn trading_account(name: AccountName) -> Option<AccountId> {
     let digits = name.text();
     let is_number = digits.as_bytes().iter().all(u8::is_ascii_digit);

@@ -1,12 +1,13 @@
-//! The position of a posting: the first event of what has happened all or nothing.
+//! Assigns log positions to postings. All postings of an atomic unit, such as a group or a multi-leg
+//! transfer, share the number of the unit's first event, so that no read by position sees only a part of it.
 
 use wire::batch::Step;
 use wire::{Event, EventData, Nanos, Outbound};
 
-/// Gives the events of the ledger their positions, which never decrease.
+/// Assigns non-decreasing positions to ledger events.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Positions {
-    /// The first event of the last transfer with legs, and its time.
+    /// The first event of the latest multi-leg transfer. `at` is its time.
     last: Outbound,
     at: Nanos,
 }
@@ -24,7 +25,8 @@ impl Positions {
         }
     }
 
-    /// The position of an event that does not name one. The legs of a transfer follow each other; `leg` is 0 for other events.
+    /// The position of an event without a `Step` attachment. A transfer's legs are consecutive events and
+    /// take the first leg's position. `leg` is 0 for other events.
     pub(super) fn without_step(&mut self, event: Outbound, at: Nanos, leg: u8) -> Outbound {
         if leg <= 1 || at != self.at {
             *self = Self { last: event, at };

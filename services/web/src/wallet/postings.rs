@@ -1,6 +1,8 @@
-//! Every change of a balance of the ledger. The postings of a participant's accounts stand in one log, in the order of
-//! the events. Each names the one before it in the same balance, so the past of an account is read without that of
-//! others.
+//! Postings, which record every change to a ledger balance.
+//!
+//! All postings of a participant's accounts are in one log, in event order. Each links to the previous
+//! posting of the same balance, so one account's history can be read without scanning the others. Each also
+//! stores the resulting balance, so a past balance needs no summing.
 
 use super::accounts::{Funds, PostingChain};
 use super::details::DetailsRange;
@@ -22,23 +24,23 @@ pub(crate) enum PostingKind {
     Withdrawal = 2,
     /// Money was transferred.
     Transfer = 3,
-    /// Money was withheld.
+    /// Money was put on hold.
     Hold = 4,
-    /// Withheld money went to the account that receives.
+    /// A hold was posted to its credit account.
     Post = 5,
-    /// Withheld money was released on request.
+    /// A hold was released on request.
     Void = 6,
-    /// The same since the hold's time was over.
+    /// A hold was released because it timed out.
     Expire = 7,
-    /// One leg of a transfer with several.
+    /// One leg of a multi-leg transfer.
     Leg = 8,
-    /// A leg for an account of another participant. It stands in the log of the one that has sent the request.
+    /// The requester's copy of a leg on another participant's account.
     ForeignLeg = 9,
-    /// A request was refused for good. No balance has changed.
+    /// A request was rejected, and its id consumed. No balance has changed.
     Refused = 10,
-    /// Money was withheld for an account of another cluster.
+    /// Money was put on hold for a cross-cluster transfer.
     Sent = 11,
-    /// A request that changes no balance was executed. Rules 6.
+    /// A request that changes no balance was executed. Since rules version 6.
     Executed = 12,
     /// Paid or received in a trade.
     Trade = 13,
@@ -48,7 +50,8 @@ pub(crate) enum PostingKind {
     Correction = 15,
 }
 
-/// Marks the copy of a posting in the log of the custodian that has caused it, where its request is found.
+/// The `detail` value that marks a posting's copy in the requesting custodian's log. The copy lets the
+/// custodian look up its request.
 pub(super) const CUSTODY: u8 = u8::MAX;
 
 /// A change of a balance.
@@ -56,51 +59,54 @@ pub(super) const CUSTODY: u8 = u8::MAX;
 #[repr(C, packed)]
 pub(crate) struct Posting {
     pub(crate) at: Nanos,
-    /// Its position: the first event of its chain, or of its transfer with legs.
+    /// The posting's log position: the first event of its chain of linked operations or its multi-leg
+    /// transfer.
     pub(crate) event: Outbound,
-    /// The number of the posting before it in the same balance, from 1; 0 for none.
+    /// The record number of the same balance's previous posting, plus one. 0 means none.
     pub(crate) previous: u64,
-    /// Its place among the postings of the balance, from 1.
+    /// The posting's 1-based ordinal among those of its balance.
     pub(crate) nth: u32,
     pub(crate) account: AccountId,
-    /// The account on the other side; 0 for none, or several.
+    /// The counterparty account, or 0 if there is none or more than one.
     pub(crate) other: AccountId,
     pub(crate) currency: CurrencyId,
-    /// A number of the caller's own.
+    /// A client-defined code.
     pub(crate) code: u16,
     pub(crate) kind: PostingKind,
-    /// Index of the leg, from 1, and their number; 0 for other postings. A refusal has the leg that it is about.
+    /// The 1-based index among the transfer's `legs`, or 0 if the posting is not a leg. For a rejection, the
+    /// leg at fault.
     pub(crate) leg: u8,
     pub(crate) legs: u8,
-    /// Why the request was refused, here or by another cluster, as [`wire::event::RejectReason`]; 0 if it was not.
+    /// The [`wire::event::RejectReason`] given by this cluster or the destination cluster, or 0 if the
+    /// request was not rejected.
     pub(crate) reason: u8,
     /// Id of the request; empty if there was none.
     pub(crate) id: ClOrdId,
-    /// Id of the transfer that withheld the money, if this ends a hold. For [`PostingKind::Sent`]: the account that receives
-    /// it in the other cluster ([`Posting::account_there`]).
+    /// The id of the hold that this posting resolves. For [`PostingKind::Sent`], it instead stores the credit
+    /// account in the destination cluster ([`Posting::account_there`]).
     pub(crate) hold: ClOrdId,
-    /// What the account has received; below zero: what it has paid, or what was withheld.
+    /// Positive for money received, and negative for money paid or put on hold.
     pub(crate) amount: Money,
-    /// Available balance after it.
+    /// The available balance after this posting.
     pub(crate) available: Money,
-    /// Withheld balance after it.
+    /// The reserved balance after this posting.
     pub(crate) withheld: Money,
     /// When the hold expires; 0 for never.
     pub(crate) expires: Nanos,
-    /// Bytes of the caller's own.
+    /// A client-defined reference: a UUID, or the hash of a text.
     pub(crate) reference: [u8; 16],
     // A `ShortPosting` ends here.
-    /// All that the balance has received up to and with this posting, modulo 2^128.
+    /// The balance's total credits including this posting, modulo 2^128.
     pub(crate) credits: u128,
-    /// The participant whose request it is. For the end of a hold: the one that has made the hold.
+    /// The participant that made the request. For a post, void or expiry, the one that placed the hold.
     pub(crate) requester: ParticipantId,
-    /// If it ends a hold: the number of the hold's posting in the log of `requester`, from 1. For a posting of a trade: the
-    /// trade. Else 0.
+    /// For a post, void or expiry: the record number of the hold's posting in `requester`'s log, plus one.
+    /// For a trade's posting: the trade id. Otherwise 0.
     pub(crate) held: u64,
-    /// By which the engine recognises the request; 0 before rules 6.
+    /// The hash by which the engine recognises a retry of the request. It is 0 before rules version 6.
     pub(crate) fingerprint: u64,
     pub(crate) details: DetailsRange,
-    /// The [`RefusalDetail`] of a refusal; [`CUSTODY`]; else 0.
+    /// The [`RefusalDetail`] for a rejection, [`CUSTODY`] for a custodian's copy, and otherwise 0.
     pub(crate) detail: u8,
 }
 
@@ -126,7 +132,7 @@ impl Positioned for Posting {
 }
 
 impl<R: Positioned> LogView<R> {
-    /// The last position at which records may be lacking or removed, if any are.
+    /// The last position whose records may be missing or removed, or `None` if the log is complete.
     pub(crate) fn incomplete_until(&self) -> io::Result<Option<Outbound>> {
         Ok(self.oldest_after_removal()?.map(|oldest| oldest.position()).or(self.missing_until()))
     }
@@ -134,35 +140,36 @@ impl<R: Positioned> LogView<R> {
 
 persist::persist_bytes!(Posting);
 
-/// The name of an account in the place of an id, which has as many bytes.
+/// Reinterprets an account name as an id of the same size, so that it can be stored in `Posting::hold`.
 pub(super) fn as_id(name: AccountName) -> ClOrdId {
     zerocopy::transmute!(name)
 }
 
 impl Posting {
-    /// Whether a balance of the log's owner has changed.
+    /// Whether this record changes one of the log owner's balances, as opposed to only recording a request.
     pub(crate) const fn changes_account(&self) -> bool {
         use PostingKind::{Executed, ForeignLeg, Refused};
         !matches!(self.kind, ForeignLeg | Refused | Executed) && self.detail != CUSTODY
     }
 
-    /// The account that receives the money in another cluster.
+    /// For a cross-cluster transfer, the credit account in the destination cluster.
     pub(crate) fn account_there(&self) -> Option<AccountName> {
         (self.kind == PostingKind::Sent).then(|| zerocopy::transmute!(self.hold))
     }
 
-    /// The trade that has caused it.
+    /// The id of the trade that caused this posting, if any.
     pub(crate) fn trade(&self) -> Option<u64> {
         matches!(self.kind, PostingKind::Trade | PostingKind::Fee | PostingKind::Correction)
             .then_some(self.held)
     }
 
-    /// What the reason of a refusal does not say.
+    /// The more specific cause of a rejection, if any.
     pub(crate) fn refusal_detail(&self) -> Option<RefusalDetail> {
         RefusalDetail::try_read_from_bytes(&[self.detail]).ok()
     }
 
-    /// What it adds to the account's money, available and withheld together; 0 if it adds nothing.
+    /// The amount by which this posting increases the total balance (available plus reserved), or 0 if it
+    /// does not.
     pub(super) fn credit(&self) -> u128 {
         use PostingKind::{Correction, Deposit, Fee, Leg, Post, Trade, Transfer};
         let amount = u128::try_from({ self.amount }.0).unwrap_or(0);
@@ -173,12 +180,12 @@ impl Posting {
         }
     }
 
-    /// The balance after it.
+    /// The balance after this posting.
     pub(crate) fn funds(&self) -> Funds {
         Funds { available: self.available, withheld: self.withheld, credits: self.credits }
     }
 
-    /// A posting of this event that says nothing yet.
+    /// A template posting with only its time and position filled in.
     pub(super) fn blank(at: Nanos, event: Outbound) -> Self {
         Self {
             at,
@@ -210,10 +217,11 @@ impl Posting {
     }
 }
 
-/// Whether a posting, with its number, lies behind the searched moment. All later ones do too.
+/// Tests whether a posting, given with its record number, is after the point in time being searched for. Once
+/// true, it must be true for all later postings.
 pub(crate) type IsBehind<'a> = &'a dyn Fn(u64, &Posting) -> bool;
 
-/// The past of one account. Reading from it needs no lock.
+/// One account's posting history, which can be read without the state lock.
 #[derive(Debug)]
 pub(crate) struct AccountPast {
     pub(crate) log: LogView<Posting>,
@@ -221,7 +229,7 @@ pub(crate) struct AccountPast {
 }
 
 impl AccountPast {
-    /// The last posting of a balance that does not lie behind a moment, with its number.
+    /// A balance's last posting for which `is_behind` is false, with its record number.
     fn last_before(
         &self,
         chain: &PostingChain,
@@ -231,14 +239,15 @@ impl AccountPast {
         while low < high {
             let middle = low + (high - low) / 2;
             let number = chain.checkpoints[middle];
-            // Missing postings are the oldest. If the moment is among them, the steps below fail.
+            // Unavailable postings are the oldest, so treat them as before the target. If the target lies
+            // among them, the walk below fails.
             if self.log.get(number)?.is_some_and(|posting| is_behind(number, &posting)) {
                 high = middle;
             } else {
                 low = middle + 1;
             }
         }
-        // From the first checkpoint behind the moment, the posting is few steps away.
+        // Walk back from the first checkpoint after the target, which takes at most one checkpoint interval.
         let mut next = chain.checkpoints.get(low).map_or(chain.last, |number| number + 1);
         while next > 0 {
             let posting = self.log.require(next - 1)?;
@@ -259,19 +268,19 @@ impl AccountPast {
         self.chains.iter().filter_map(last).map(|found| found.map(|(_, posting)| posting)).collect()
     }
 
-    /// A page of the account's last postings before a moment and not before `start`, the newest first. A page that
-    /// reaches removed postings is not the last one: the next one gets the error.
+    /// A page of the account's postings, newest first, from the point defined by `is_behind` back to `start`.
+    /// A page that reaches removed postings has a cursor, so that the next request gets the error.
     ///
     /// # Errors
-    /// The files cannot be read, or the first of these postings may have been removed.
+    /// The files cannot be read, or the page's first posting may have been removed.
     pub(crate) fn newest(
         &self,
         is_behind: IsBehind<'_>,
         start: Nanos,
         limit: usize,
     ) -> io::Result<Page<Posting>> {
-        // The number of the next posting of each balance. Any number before the log's beginning stands for a
-        // removed posting.
+        // Merge the currencies' chains with a heap of each one's next record number. Any number before the
+        // start of the log represents a removed posting.
         let mut heads = BinaryHeap::new();
         for chain in &self.chains {
             match self.last_before(chain, is_behind) {
@@ -309,7 +318,7 @@ pub(crate) struct PostingPage<R = Posting> {
     pub(crate) has_more: bool,
 }
 
-/// The first postings after a position, about `limit` of them. Those of one position are never divided.
+/// About `limit` postings after a position. Postings with the same position are never split across pages.
 ///
 /// # Errors
 /// The node lacks some of them, or the file cannot be read.
@@ -321,7 +330,8 @@ pub(crate) fn postings_after(
     search_postings(log, after, &(Nanos(0)..Nanos(u64::MAX)), limit, &|_| true)
 }
 
-/// The same for those of a period that match. The page also ends once [`MAX_SEARCHED`] postings were read, even if it is empty.
+/// About `limit` matching postings after a position and within `period`, never splitting a position. The page
+/// also ends after [`MAX_SEARCHED`] postings have been scanned, even if it is empty.
 ///
 /// # Errors
 /// The node lacks some of them, or the file cannot be read.
@@ -353,7 +363,7 @@ pub(crate) fn search_postings<R: Positioned>(
     Ok(page)
 }
 
-/// The number of the first record after a position, and not before a period.
+/// The number of the first record that is after position `after` and not before the start of `period`.
 pub(super) fn first_searched<R: Positioned>(
     log: &LogView<R>,
     after: Outbound,
@@ -366,10 +376,11 @@ pub(super) fn first_searched<R: Positioned>(
     Ok(first.max(log.partition_point(&|posting| posting.at() >= period.start)?))
 }
 
-/// [`search_postings`] backwards: the last ones before a position, in the order of the log. The page ends where the node lacks records.
+/// Like [`search_postings`], but finds the last matches before a position. They are returned in log order.
+/// The page stops where records are missing or removed.
 ///
 /// # Errors
-/// The node lacks the first of them, or the file cannot be read.
+/// The records just before the position are unavailable, or the file cannot be read.
 pub(super) fn search_earlier<R: Positioned>(
     log: &LogView<R>,
     before: Outbound,

@@ -1,12 +1,13 @@
-//! The entries of the index of transfers that are still in memory.
+//! The in-memory part of the transfer index.
 
-/// The first so many bits of a hash choose its bucket. A million entries then fill each with 64.
+/// The number of leading hash bits that select a bucket. A million entries then average 64 per bucket.
 const BUCKET_BITS: u32 = 14;
 
 /// The hash of an id, and the number of its posting.
 pub(super) type Entry = (u64, u64);
 
-/// Entries in buckets, unsorted within each. Adding one writes a single cache line, where a tree of a million reads seven.
+/// Index entries in unsorted hash buckets. An insert writes a single cache line, whereas a tree with a
+/// million entries would read seven.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RecentIds {
     /// Empty until the first entry.
@@ -29,7 +30,7 @@ impl RecentIds {
         self.len += 1;
     }
 
-    /// Starts to load the memory that entries with these hashes are written to.
+    /// Prefetches the memory that inserting these hashes will write to.
     pub(super) fn prefetch(&self, hashes: &[u64]) {
         hashes.iter().for_each(|hash| memory::prefetch(&self.buckets, bucket_of(*hash)));
         for bucket in hashes.iter().filter_map(|hash| self.buckets.get(bucket_of(*hash))) {
@@ -37,13 +38,13 @@ impl RecentIds {
         }
     }
 
-    /// The postings with this hash.
+    /// The record numbers of the postings indexed under this hash.
     pub(super) fn numbers(&self, hash: u64) -> impl Iterator<Item = u64> {
         let bucket = self.buckets.get(bucket_of(hash)).into_iter().flatten();
         bucket.filter(move |(found, _)| *found == hash).map(|(_, number)| *number)
     }
 
-    /// All entries, from the lowest hash on.
+    /// All entries, sorted by hash.
     pub(super) fn sorted(&self) -> impl Iterator<Item = Entry> {
         self.buckets.iter().flat_map(|bucket| {
             let mut entries = bucket.clone();

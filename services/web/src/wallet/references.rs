@@ -1,4 +1,5 @@
-//! Finds postings by their reference. The index has the first such posting of each position.
+//! Finds postings by their reference. For each log position, the index points only to the first posting with
+//! the reference, and the search scans on from there.
 
 use super::postings::{PostingPage, first_searched};
 use super::transfers::IndexSearch;
@@ -17,7 +18,7 @@ fn key(reference: [u8; 16]) -> [u8; 20] {
 }
 
 impl Wallet {
-    /// Takes a posting that gets this number in its owner's log.
+    /// Indexes a posting by its reference, if it has one. `number` is its record number in the owner's log.
     pub(super) fn index_reference(&mut self, (owner, number): (ParticipantId, u64), posting: &Posting) {
         let entry = (owner, posting.event, posting.reference);
         if posting.reference != [0; 16] && std::mem::replace(&mut self.last_reference, entry) != entry {
@@ -25,7 +26,8 @@ impl Wallet {
         }
     }
 
-    /// Begins a search; `None` if the index cannot tell.
+    /// Starts a search by reference. Returns `None` if the index is incomplete or the reference is zero, in
+    /// which case the caller must scan the log.
     pub(crate) fn search_reference(
         &self,
         owner: ParticipantId,
@@ -37,15 +39,16 @@ impl Wallet {
     }
 }
 
-/// A search that continues without the lock of the state.
+/// A search by reference that can continue after the state lock is released.
 #[derive(Debug)]
 pub(crate) struct ReferenceSearch(IndexSearch);
 
 impl ReferenceSearch {
-    /// As [`search_postings`](super::postings::search_postings), where only postings with the reference match.
+    /// Like [`search_postings`](super::postings::search_postings), but visits only the positions that have
+    /// the reference.
     ///
     /// # Errors
-    /// The node lacks some of them, or a file cannot be read.
+    /// The node lacks some of the postings, or a file cannot be read.
     pub(crate) fn page(
         &self,
         log: &LogView<Posting>,
@@ -54,10 +57,12 @@ impl ReferenceSearch {
         limit: usize,
         matches: &dyn Fn(&Posting) -> bool,
     ) -> io::Result<PostingPage> {
-        // Without a bound, the search of the log would cost more than that of the index.
+        // Skip the binary search of the log if there is no lower bound, since it costs more than the index
+        // lookup.
         let is_bounded = after != Outbound(0) || period.start != Nanos(0) || log.begin() > 0;
         let mut unread = if is_bounded { first_searched(log, after, period)? } else { 0 };
-        // The index also lists lacking and removed postings, so the search fails only if one of them matches.
+        // The index also covers missing and removed postings. Search all of it, and fail only if one of those
+        // matches.
         if unread < log.begin() {
             unread = 0;
         }

@@ -1,4 +1,4 @@
-//! Removes old postings, except those that questions about the retained period still need.
+//! Removes old postings, except those that queries about the retained period still need.
 
 use super::postings::{PostingPage, postings_after};
 use super::{Posting, PostingKind};
@@ -7,30 +7,34 @@ use std::collections::BTreeMap;
 use std::io;
 use wire::{AccountId, Nanos, Outbound, ParticipantId};
 
-/// The newest posting of a balance among those that retention removes. It is kept so that the past balances of
-/// an idle account can still be queried.
+/// The newest posting of a balance among those that retention removes. It is kept so that the past balances
+/// of an idle account can still be queried.
 const LAST_OF_BALANCE: u8 = 1;
-/// A hold that is open, or whose end is retained. A retry of its post or void is compared with it.
+/// A hold that is still open, or whose post, void or expiry is retained. It is kept so that a retried post or
+/// void can be compared with it.
 const OPEN_HOLD: u8 = 2;
-/// Money between clusters. A repair compares both sides from their first transfer on, so these stay for good.
+/// A posting of a cross-cluster transfer. These are kept forever, because a repair compares both clusters
+/// from their first transfer on.
 const CROSS_CLUSTER: u8 = 4;
 
 /// A pass examines at most this many postings, which bounds its memory.
 const MAX_EXAMINED: u64 = 1 << 20;
-/// Each pass rewrites the kept postings. So a pass that would remove fewer than it rewrites waits, up to this long.
+/// Each pass rewrites all kept postings, so a pass that would remove fewer than it rewrites is deferred for
+/// up to this long.
 const MAX_DELAY: Nanos = Nanos(86_400 * Nanos::SECOND.0);
 
-/// What a pass has learnt from the postings that it is about to remove.
+/// One pass's changes to the set of kept postings.
 #[derive(Default)]
 struct Pass {
     added: BTreeMap<u64, Kept<Posting>>,
-    /// The reasons that no longer apply to postings of earlier passes, by the postings' numbers.
+    /// By record number: the reasons for keeping that no longer apply to postings kept by earlier passes.
     lapsed: BTreeMap<u64, u8>,
 }
 
 impl Pass {
     fn examine(&mut self, owner: ParticipantId, number: u64, posting: Posting, is_of_transit: bool) {
-        // A custodian's hold is looked up in the custodian's log.
+        // A custodian's hold is looked up in the custodian's log, so the account owner's log need not keep
+        // it.
         let is_own = [owner, ParticipantId(0)].contains(&{ posting.requester });
         self.lapse(posting.previous, LAST_OF_BALANCE);
         if is_own && matches!(posting.kind, PostingKind::Post | PostingKind::Void | PostingKind::Expire) {
@@ -47,7 +51,7 @@ impl Pass {
         }
     }
 
-    /// Drops one reason to keep a posting. `link` is its number from 1, or 0 for no posting.
+    /// Drops one reason to keep a posting. `link` is its record number plus one, or 0 for no posting.
     fn lapse(&mut self, link: u64, reason: u8) {
         let Some(number) = link.checked_sub(1) else { return };
         match self.added.get_mut(&number) {
@@ -73,7 +77,8 @@ pub(crate) fn remove_postings(
     before: Nanos,
     is_transit: &dyn Fn(AccountId) -> bool,
 ) -> io::Result<()> {
-    // Most participants have less than one block, and their files need not be opened.
+    // Fast path: most participants have less than one block, so nothing can be removed and their files need
+    // not be opened.
     if log.possible_beginning(log.end()) == 0 {
         return Ok(());
     }
@@ -94,7 +99,8 @@ pub(crate) fn remove_postings(
         let mut pass = Pass::default();
         for first in (from..anchor).step_by(RECORDS_PER_READ as usize) {
             for (number, posting) in (first..anchor).zip(log.range(first, RECORDS_PER_READ)?) {
-                // The files of early releases have no checksums, so damage can have misled the search.
+                // Recheck each timestamp. Files from early releases have no checksums, so corruption could
+                // have misled the binary search.
                 if { posting.at } >= before {
                     return Err(io::Error::other(format!(
                         "the times of the postings of participant {owner} are out of order"

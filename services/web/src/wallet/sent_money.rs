@@ -1,4 +1,5 @@
-//! The open transfers to other clusters, and the links to those. Coordinators read them here; see `docs/guides/several-clusters.md`.
+//! The outgoing cross-cluster transfers in flight, and the links to other clusters. Coordinators poll this
+//! state for work; see `docs/guides/several-clusters.md`.
 
 use persist::{Malformed, Reader, persist, write_all};
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,36 +7,37 @@ use transit::{Links, credit_id};
 use wire::event::{Event, EventData, MoneySent};
 use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Outbound, ParticipantId};
 
-/// Money that is on its way to another cluster.
+/// A cross-cluster transfer that has not been posted or voided yet.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenTransfer {
     pub(crate) at: Nanos,
     pub(crate) event: Outbound,
-    /// The participant that has sent it, and its id for the transfer.
+    /// The sending participant. `id` is its id for the transfer.
     pub(crate) participant: ParticipantId,
     pub(crate) id: ClOrdId,
-    /// The account that stands for the other cluster here.
+    /// The local transit account for the destination cluster.
     pub(crate) via: AccountId,
-    /// The account that receives the money there.
+    /// The credit account in the destination cluster.
     pub(crate) credit: AccountName,
     pub(crate) currency: CurrencyId,
     pub(crate) amount: Money,
-    /// The id of the credit there, and of the post here.
+    /// The idempotency key for both the credit in the destination cluster and the post in this one.
     pub(crate) credit_id: ClOrdId,
 }
 
 persist!(OpenTransfer { at, event, participant, id, via, credit, currency, amount, credit_id });
 
-/// All such money, by the event with which it was sent.
+/// All outgoing cross-cluster transfers in flight, ordered by the event that sent them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SentMoney {
     cluster: String,
     open: BTreeMap<Outbound, OpenTransfer>,
     by_id: BTreeMap<(ParticipantId, ClOrdId), Outbound>,
     by_credit_id: BTreeMap<ClOrdId, Outbound>,
-    /// So that the transfers to one cluster are listed without those that wait for another.
+    /// An index by transit account, so that listing one cluster's transfers does not scan another's backlog.
     by_via: BTreeSet<(AccountId, Outbound)>,
-    /// Released checkpoints end before them, so they are not a part of [`SentMoney::save`].
+    /// The links to other clusters. They are saved separately from [`SentMoney::save`], because older
+    /// checkpoints do not have them.
     pub(crate) links: Links,
 }
 
@@ -50,7 +52,7 @@ impl SentMoney {
         &self.cluster
     }
 
-    /// Applies the next event that is no drop copy.
+    /// Applies the next event, which must not be a drop copy.
     pub(super) fn apply(&mut self, event: &Event<'_>, data: &EventData<'_>) {
         self.links.apply(event);
         if let EventData::MoneySent(body) = data {
@@ -65,7 +67,8 @@ impl SentMoney {
         self.insert(OpenTransfer { at, event, participant, id, via, credit, currency, amount, credit_id });
     }
 
-    /// A hold has ended. Returns the transfer if its money was for another cluster.
+    /// Removes and returns the cross-cluster transfer for a resolved hold. Returns `None` for an ordinary
+    /// hold.
     pub(super) fn remove(&mut self, participant: ParticipantId, id: ClOrdId) -> Option<OpenTransfer> {
         let transfer = self.open.remove(&self.by_id.remove(&(participant, id))?)?;
         self.by_credit_id.remove(&transfer.credit_id);
@@ -77,7 +80,7 @@ impl SentMoney {
         write_all(to, self.open.values());
     }
 
-    /// Reads what [`SentMoney::save`] has written. The name of the cluster stays.
+    /// Loads what [`SentMoney::save`] has written, leaving the cluster's name unchanged.
     pub(crate) fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         for _ in 0..from.count()? {
             self.insert(from.read()?);
@@ -93,12 +96,12 @@ impl SentMoney {
         self.by_via.insert((transfer.via, event));
     }
 
-    /// What was sent behind an event, the oldest first.
+    /// The open transfers sent after event `after`, oldest first.
     pub(crate) fn behind(&self, after: Outbound) -> impl Iterator<Item = &OpenTransfer> {
         self.open.range(Outbound(after.0.saturating_add(1))..).map(|(_, transfer)| transfer)
     }
 
-    /// The same for one transit account.
+    /// The open transfers through one transit account that were sent after event `after`, oldest first.
     pub(crate) fn through(&self, via: AccountId, after: Outbound) -> impl Iterator<Item = &OpenTransfer> {
         let events =
             self.by_via.range((via, Outbound(after.0.saturating_add(1)))..=(via, Outbound(u64::MAX)));
@@ -112,7 +115,7 @@ impl SentMoney {
         std::iter::successors(self.by_via.first().map(|(via, _)| *via), next)
     }
 
-    /// The transfer with this id of its credit.
+    /// The open transfer with this `credit_id`.
     pub(crate) fn find(&self, credit_id: ClOrdId) -> Option<&OpenTransfer> {
         self.open.get(self.by_credit_id.get(&credit_id)?)
     }

@@ -1,7 +1,7 @@
-//! All changes of a participant's accounts, of whichever kind, in the order of the log.
+//! A participant's statement: all changes to its accounts, in log order.
 //!
-//! They stand in two logs that have no record in common: the postings, and what those lack. The numbers of postings are cursors that
-//! clients have, so the others cannot go between them.
+//! It merges two disjoint logs, the postings and the other changes (`FurtherEntry`). They must stay separate,
+//! because clients hold postings' record numbers as cursors, and inserting other records would shift those.
 
 use super::postings::{Positioned, PostingPage, search_earlier, search_postings};
 use super::{Posting, PostingKind};
@@ -11,10 +11,12 @@ use std::ops::Range;
 use wire::{InstrumentId, Nanos, Outbound, ParticipantId, TradeId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The id of a movement is so many times its position, plus its place there. A position is one batch at the most, with 256 postings.
+/// A movement's id is its log position times this factor, plus its index within the position. A position
+/// covers at most one batch, with 256 postings.
 const IDS_PER_POSITION: u64 = 1_000;
 
-/// A change that is no posting: shares, and the deposits, withdrawals and trades of a numbered account.
+/// An account change that is not a posting: a movement of shares, or a deposit, withdrawal or trade of a
+/// configured (numbered) account.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct FurtherEntry {
@@ -39,7 +41,7 @@ impl Positioned for FurtherEntry {
 }
 
 impl Posting {
-    /// What it has changed of the account's whole balance; `None` if it only reserves or releases money.
+    /// The posting as a change of the total balance, or `None` if it only reserves or releases money.
     fn movement(&self) -> Option<AccountMovement> {
         let kind = match self.kind {
             _ if !self.changes_account() => return None,
@@ -68,18 +70,18 @@ impl Posting {
 /// Where a page begins, and in which direction it is read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cursor {
-    /// The newest record first.
+    /// Pages backwards from this point, newest first.
     Before(u64),
-    /// The oldest record first.
+    /// Pages forwards from this point, oldest first.
     After(u64),
 }
 
-/// The entries of whole positions.
+/// A page of a statement. It never splits the entries of one log position.
 #[derive(Debug)]
 pub(crate) struct Entries {
     pub(crate) postings: Vec<Posting>,
     pub(crate) further: Vec<FurtherEntry>,
-    /// The last position that was searched, and whether there are others behind it.
+    /// The last position that was searched. `has_more` says whether the search can continue from there.
     pub(crate) last: Outbound,
     pub(crate) has_more: bool,
 }
@@ -91,7 +93,7 @@ impl From<PostingPage> for Entries {
 }
 
 impl Entries {
-    /// The positions that both pages cover.
+    /// Combines a page from each log, trimmed to the positions that both cover.
     fn of(postings: PostingPage, further: PostingPage<FurtherEntry>, is_forward: bool) -> Self {
         let ends = [(postings.last, postings.has_more), (further.last, further.has_more)];
         let progress = |position: Outbound| if is_forward { position.0 } else { !position.0 };
@@ -122,19 +124,19 @@ impl Entries {
 #[derive(Debug)]
 pub(crate) struct Statement {
     pub(crate) postings: LogView<Posting>,
-    /// Empty unless they are asked for.
+    /// The changes that are not postings. Empty unless `has_all` was set.
     pub(crate) further: LogView<FurtherEntry>,
 }
 
 impl Statement {
-    /// `has_all`: with what is no posting.
+    /// Opens a participant's statement. With `has_all`, it includes the changes that are not postings.
     pub(crate) fn of(history: &History, owner: ParticipantId, has_all: bool) -> Self {
         let key = LogKey::FurtherEntries(owner);
         let further = if has_all { history.log(key) } else { History::default().log(key) };
         Self { postings: history.log(LogKey::Postings(owner)), further }
     }
 
-    /// The work of all reads, in records.
+    /// The cost of all reads so far, measured in records.
     pub(crate) fn records_read(&self) -> u64 {
         self.postings.records_read() + self.further.records_read()
     }
@@ -147,7 +149,7 @@ impl Statement {
         self.search(after, &(Nanos(0)..Nanos(u64::MAX)), limit, &|_| true, &|_| true)
     }
 
-    /// The same for those of a period that match.
+    /// About `limit` matching changes of money after a position and within `period`.
     pub(crate) fn search(
         &self,
         after: Outbound,
@@ -193,7 +195,7 @@ impl Statement {
         }
     }
 
-    /// The last position at which entries may be lacking or removed, if any are.
+    /// The last position whose entries may be missing or removed, or `None` if the statement is complete.
     fn incomplete_until(&self) -> io::Result<Option<Outbound>> {
         Ok(self.postings.incomplete_until()?.max(self.further.incomplete_until()?))
     }
@@ -204,7 +206,8 @@ impl Statement {
         Ok(of_postings.max(self.further.oldest_after_removal()?.map(|oldest| (oldest.event, oldest.at()))))
     }
 
-    /// About `count` movements behind the cursor, which is advanced, and whether more may follow.
+    /// Reads about `count` movements in the cursor's direction and advances the cursor. Also returns whether
+    /// more may follow.
     fn next_movements(
         &self,
         cursor: &mut Cursor,

@@ -1,4 +1,5 @@
-//! What orders do to opened accounts. The events have the balances: a trade is a posting, and an order that only withholds is none.
+//! Applies orders and trades to client-opened accounts, using the balances that the events carry. A trade
+//! creates postings. Reserving or releasing funds for an order only updates the balance.
 
 use super::{Posting, PostingKind, Wallet};
 use crate::history::{History, LogKey, MovementKind};
@@ -24,7 +25,8 @@ fn subject(data: &EventData<'_>) -> Option<(AccountId, InstrumentId)> {
 }
 
 impl Wallet {
-    /// Applies an event that `ledger` has applied, if it has the balances of an opened account.
+    /// Applies an order or trade event that carries a client-opened account's balances. `ledger` must have
+    /// applied the event already.
     pub(crate) fn apply_order(
         &mut self,
         event: &Event<'_>,

@@ -1,5 +1,8 @@
-//! Finds the posting of a request by its id, or postings by their reference. The last ids are in memory; older ones stand in files of a million each,
-//! sorted by their hash, so a search reads one piece of each file. The files belong to this process alone.
+//! An index from request ids or references to postings.
+//!
+//! Recent entries are held in memory. Every million entries are written to an immutable file, called a run,
+//! sorted by hash, so a lookup reads only a small part of each run. The index stores only hashes, so each
+//! match is confirmed against its posting. The files are private to this process.
 
 use super::Posting;
 use super::recent_ids::{Entry, RecentIds};
@@ -15,33 +18,35 @@ use wire::batch::MAX_OPERATIONS;
 use wire::{ClOrdId, ParticipantId};
 use zerocopy::{IntoBytes, transmute};
 
-/// Ids in one file.
+/// The number of entries per index file.
 const RUN_LEN: usize = 1 << 20;
 /// Bytes of an entry: the hash of its id, and the number of the posting.
 const ENTRY_LEN: u64 = 16;
-/// Entries that are read at once: those with one checksum.
+/// The number of entries read at once, which is one checksummed block.
 const BLOCK: u64 = 256;
-/// After so many guesses at the place of a hash, the rest of a file is halved. Only a reference that is used very often makes them fail.
+/// The number of interpolation search steps before falling back to bisection. Only a very frequently used
+/// reference skews the hashes enough to need that.
 const GUESSES: usize = 4;
 
-/// What an id is searched for.
+/// The kind of key in an index entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdKind {
     /// The request with this id.
     Request = 1,
-    /// The end of the hold with this id.
+    /// The post, void or expiry of the hold with this id.
     Resolution = 2,
     /// The postings with this reference.
     Reference = 3,
 }
 
-/// Of a file that an earlier release has written.
+/// The checksum state of a file that an earlier release wrote without checksums.
 const UNCHECKED: Checksums = Checksums::starting_at(u64::MAX);
 
-/// More files than any index has.
+/// A sanity limit on the number of index files named in a checkpoint.
 const MAX_RUNS: usize = 1 << 20;
 
-/// What an index has. References have their own, so that one which is used very often slows down no search for an id.
+/// Which keys an index holds. References have their own index, so that a very frequent one cannot slow down
+/// lookups by id.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) enum Keys {
     #[default]
@@ -58,7 +63,7 @@ impl Keys {
     }
 }
 
-/// The first hash of a complete file.
+/// Reads an index file's first hash. Fails if the file is truncated.
 fn read_head(path: &Path) -> io::Result<u64> {
     let (file, mut bytes) = (File::open(path)?, [0; 8]);
     file.read_exact_at(&mut bytes, RUN_LEN as u64 * ENTRY_LEN - 8)?;
@@ -66,31 +71,33 @@ fn read_head(path: &Path) -> io::Result<u64> {
     Ok(u64::from_le_bytes(bytes))
 }
 
-/// The index of one web node.
+/// Maps hashed ids or references to the record numbers of postings.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TransferIndex {
     keys: Keys,
     seed: u64,
     directory: Option<PathBuf>,
     recent: RecentIds,
-    /// Entries that are being written. Without a directory: the last ones that are kept.
+    /// A full set of entries waiting to be written as a run. Without a directory, it is kept until the next
+    /// full set replaces it.
     full: Option<Arc<RecentIds>>,
     runs: Vec<Arc<Run>>,
-    /// Some ids could not be kept.
+    /// Whether entries have been lost, so that a miss does not prove that an id is unused.
     is_incomplete: bool,
     damaged: DamagedFiles,
 }
 
-/// A file of the index.
+/// One immutable, sorted file of the index.
 #[derive(Clone, Debug)]
 pub(crate) struct Run {
     file: CheckedFile,
     entries: Arc<RecentIds>,
-    /// Its first hash, which tells it from the file of a node with another seed. A released checkpoint does not have it.
+    /// The file's first hash, used to detect a file written with a different seed. Older checkpoints do not
+    /// store it.
     head: Option<u64>,
 }
 
-/// A search that continues without the lock of the state.
+/// An index lookup that can continue after the state lock is released.
 #[derive(Debug)]
 pub(crate) struct IndexSearch {
     hash: u64,
@@ -98,7 +105,7 @@ pub(crate) struct IndexSearch {
     runs: Vec<Arc<Run>>,
 }
 
-/// The same for an id.
+/// A lookup by id that can continue after the state lock is released.
 #[derive(Debug)]
 pub(crate) struct TransferSearch {
     index: IndexSearch,
@@ -110,7 +117,8 @@ pub(crate) struct TransferSearch {
 impl persist::Persist for TransferIndex {
     fn save(&self, to: &mut Vec<u8>) {
         (self.seed, self.runs.len(), self.is_incomplete).save(to);
-        // What is being written counts as recent: a run that is complete is written again, with the same entries.
+        // Save the entries that are still being flushed too. After a restart their run is written again, with
+        // the same content.
         self.full.iter().flat_map(|full| full.sorted()).collect::<Vec<_>>().save(to);
         self.recent.sorted().collect::<Vec<_>>().save(to);
     }
@@ -138,12 +146,13 @@ impl TransferIndex {
         Self { keys, ..Self::default() }
     }
 
-    /// It lacks what came before the checkpoint.
+    /// Marks the index as lacking the entries from before the checkpoint.
     pub(crate) fn begin_late(&mut self) {
         self.is_incomplete = true;
     }
 
-    /// Reads an index whose files are in the same directory. [`TransferIndex::check_files`] must follow.
+    /// Loads the index from a checkpoint, keeping the current directory. Call [`TransferIndex::check_files`]
+    /// afterwards.
     pub(crate) fn restore(&mut self, from: &mut persist::Reader<'_>) -> Result<(), persist::Malformed> {
         *self = Self { keys: self.keys, directory: self.directory.take(), ..from.read()? };
         Ok(())
@@ -154,7 +163,8 @@ impl TransferIndex {
         self.runs.iter().map(|run| run.head).collect()
     }
 
-    /// The index is incomplete if a file is missing, or does not have this first hash.
+    /// Locates the index files, and marks the index as incomplete if one is missing or its first hash differs
+    /// from `heads`.
     pub(crate) fn check_files(&mut self, heads: &[Option<u64>]) {
         for (number, run) in self.runs.iter_mut().enumerate() {
             let path = self.directory.clone().unwrap_or_default().join(self.keys.run_name(number));
@@ -174,7 +184,7 @@ impl TransferIndex {
         self.files().map(|file| file.checksums).collect()
     }
 
-    /// Takes those of a checkpoint. Released ones have none.
+    /// Restores the files' checksum state from a checkpoint. Checkpoints of earlier releases have none.
     pub(crate) fn set_checksums(&mut self, all: &[Checksums]) {
         self.runs
             .iter_mut()
@@ -228,14 +238,14 @@ impl TransferIndex {
         XxHash3_64::oneshot_with_seed(self.seed, &bytes)
     }
 
-    /// Starts to load what [`TransferIndex::insert`] writes for these requests.
+    /// Prefetches the memory that [`TransferIndex::insert`] will write to for these requests.
     pub(super) fn prefetch(&self, owner: ParticipantId, ids: impl Iterator<Item = ClOrdId>) {
         let mut hashes = SmallVec::<[u64; MAX_OPERATIONS]>::new();
         hashes.extend(ids.map(|id| self.hash(owner, IdKind::Request, transmute!(id))));
         self.recent.prefetch(&hashes);
     }
 
-    /// The request with this id, or the end of this hold, has this number in the log of the participant.
+    /// Records that the request or hold resolution with this id is record `number` of the owner's log.
     pub(super) fn insert(&mut self, owner: ParticipantId, kind: IdKind, id: ClOrdId, number: u64) {
         self.insert_key(owner, kind, transmute!(id), number);
     }
@@ -274,13 +284,13 @@ impl TransferIndex {
         })
     }
 
-    /// The file is written, and its entries leave the memory.
+    /// Registers a written run, and frees its in-memory entries.
     pub(crate) fn handle_written(&mut self, run: Run) {
         self.full = None;
         self.runs.push(Arc::new(Run { entries: Arc::default(), ..run }));
     }
 
-    /// Writes nothing more, since the disk fails. Only the last ids are kept from here on.
+    /// Stops using the index files after a disk failure. From then on only recent ids are kept, in memory.
     pub(crate) fn forget_files(&mut self) {
         self.directory = None;
         self.is_incomplete = true;
@@ -311,7 +321,7 @@ impl TransferIndex {
 }
 
 impl IndexSearch {
-    /// The first postings with the key from this number on, at most `limit`.
+    /// Up to `limit` record numbers indexed under the key, starting at record `from`.
     ///
     /// # Errors
     /// A file cannot be read.
@@ -346,8 +356,8 @@ impl Run {
         Ok(())
     }
 
-    /// The postings with the hash of this entry, from its number on, about `limit` of them. Hashes are spread evenly, so the second
-    /// guess at their place is usually right.
+    /// About `limit` record numbers with the hash `from.0`, starting at record `from.1`. This is an
+    /// interpolation search: hashes are uniform, so the second probe usually hits the right block.
     fn numbers(&self, from: Entry, limit: usize) -> io::Result<Vec<u64>> {
         let CheckedFile { path, checksums, .. } = &self.file;
         let len = if *checksums == UNCHECKED { path.metadata()?.len() } else { checksums.end } / ENTRY_LEN;
@@ -357,7 +367,8 @@ impl Run {
             let words = bytes.as_chunks().0.as_chunks().0.iter();
             Ok(words.map(|[hash, number]| (u64::from_le_bytes(*hash), u64::from_le_bytes(*number))).collect())
         };
-        // All entries before block `low` are smaller, and none from `high` on is. With each stands a hash from there.
+        // Invariant: all entries before block `low.0` are less than `from`, and none from block `high.0` on
+        // is. `low.1` and `high.1` are the hashes at those bounds.
         let (mut low, mut high, mut entries) = ((0, 0), (len.div_ceil(BLOCK), u64::MAX), None);
         for step in 0.. {
             if low.0 == high.0 {
@@ -387,10 +398,10 @@ impl Run {
 }
 
 impl TransferSearch {
-    /// The posting in the participant's log, with its number.
+    /// Finds the posting in the participant's log, with its record number.
     ///
     /// # Errors
-    /// The files cannot be read, or the id may be one that could not be kept.
+    /// The files cannot be read, or the id was not found and the index is incomplete.
     pub(crate) fn find(&self, log: &LogView<Posting>) -> io::Result<Option<(u64, Posting)>> {
         let is_meant = |posting: &Posting| match self.kind {
             IdKind::Resolution => posting.hold == self.id,
@@ -402,7 +413,7 @@ impl TransferSearch {
         if let Some(found) = self.index.recent.iter().rev().find_map(|number| meant(*number)) {
             return found.map(Some);
         }
-        // A file that cannot be read matters only if no other one has the id.
+        // Defer errors: an unreadable file matters only if no other file has the id.
         let mut failure = self.is_incomplete.then(MissingHistory::error);
         for run in self.index.runs.iter().rev() {
             match run

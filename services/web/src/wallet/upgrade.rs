@@ -1,7 +1,11 @@
-//! Converts the postings of a released checkpoint. They lack the totals, the links from the end of a hold to the hold, and one position for
-//! all legs. All of that follows from the postings themselves, in the order of the events, so no logger is needed.
+//! Converts postings from a checkpoint of release 0.1 to the current format.
 //!
-//! The converted postings keep their numbers and go into files with other names. The released files stay valid for the released program.
+//! The old postings lack the credit totals, the link from a hold's resolution to the hold, and a shared
+//! position for a transfer's legs. All of that can be derived by reading them in event order, so no logger is
+//! needed.
+//!
+//! The converted postings keep their record numbers and go to files with new names. The old files stay valid
+//! for the old release.
 
 use super::{Posting, PostingKind, Wallet};
 use crate::history::{History, LogKey, LogView, RECORDS_PER_READ, Record, RecordLog};
@@ -41,7 +45,7 @@ impl ShortPosting {
     }
 }
 
-/// Reads the released log of one participant.
+/// A reader of one participant's old-format postings.
 struct Source {
     owner: ParticipantId,
     log: LogView<ShortPosting>,
@@ -88,14 +92,14 @@ impl Wallet {
                 history.handle_written(&pending);
             }
         }
-        // Checksums would vouch for files that had none.
+        // Discard the new checksums. They would vouch for data copied from files that had none.
         history.set_checksums(&BTreeMap::new());
         Ok(())
     }
 
     /// Converts the postings of one event, each with the owner of its log.
     fn convert_event(&mut self, history: &mut History, postings: &[(ParticipantId, Posting)]) {
-        // A leg for another participant is in the requester's log too. Otherwise the requester is the payer.
+        // Infer the requester: it is the owner of the log with a `ForeignLeg` copy, or else the payer.
         let requested = postings.iter().min_by_key(|(_, posting)| {
             (posting.kind != PostingKind::ForeignLeg, { posting.amount } > Money(0))
         });
@@ -113,7 +117,8 @@ impl Wallet {
     }
 }
 
-/// Replaces each released log by an empty one that continues where the released one begins.
+/// Replaces each old-format log with an empty new one that starts at the same record number, and returns
+/// readers for the old logs.
 fn take_sources(history: &mut History) -> Vec<Source> {
     let owners = history.logs.keys().filter_map(|key| match key {
         LogKey::ShortPostings(owner) => Some(*owner),

@@ -1,4 +1,5 @@
-//! The last position that a receiver has confirmed. Its file is not synced: an older or lost cursor only causes duplicates.
+//! The last position that a webhook receiver has acknowledged. The cursor's file is not fsynced, because a
+//! stale or lost cursor only causes duplicate deliveries.
 
 use crate::history::LogView;
 use crate::wallet::{Positioned, Statement};
@@ -6,7 +7,8 @@ use std::io;
 use std::path::Path;
 use wire::{Nanos, Outbound};
 
-/// A position with its time. A cluster that has lost history uses positions again, but at later times.
+/// A log position and its time. The time disambiguates it, because a restored cluster reuses positions, but
+/// at later times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Cursor {
     pub(super) position: Outbound,
@@ -14,7 +16,7 @@ pub(super) struct Cursor {
 }
 
 impl Cursor {
-    /// `None` if there is no such file, or it is damaged.
+    /// Loads a cursor. Returns `None` if the file is missing or damaged.
     pub(super) fn read(path: &Path) -> Option<Self> {
         let text = std::fs::read_to_string(path).ok()?;
         let (position, at) = text.strip_suffix('\n')?.split_once(' ')?;
@@ -27,7 +29,8 @@ impl Cursor {
         std::fs::rename(new, path)
     }
 
-    /// The position after which the receiver lacks entries: the cursor's own, or the last one before a loss of history.
+    /// The position after which to resume delivery: the cursor's own or, after a loss of history, the last
+    /// one that survived.
     pub(super) fn resume_in(self, statement: &Statement) -> io::Result<Outbound> {
         Ok(self.resume_in_log(&statement.postings)?.max(self.resume_in_log(&statement.further)?))
     }
@@ -36,7 +39,8 @@ impl Cursor {
         let confirmed =
             log.partition_point(&|entry| entry.position() > self.position || entry.at() > self.at)?;
         let Some(last) = confirmed.checked_sub(1) else { return Ok(Outbound(0)) };
-        // An error while the node is still fetching that part of its history. `Delivery` reports removed entries.
+        // Fail while the node is still rebuilding that part of its history. Entries removed by retention are
+        // reported by `Delivery` instead.
         log.check_kept(log.skip_removed(last))?;
         Ok(log.get(last)?.map_or(self.position, |entry| entry.position()))
     }

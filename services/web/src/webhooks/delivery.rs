@@ -1,4 +1,5 @@
-//! Sends the postings of a participant to one receiver: position by position, and each until the receiver confirms it.
+//! Delivers a participant's postings to one webhook receiver, in order and at least once. Each log position
+//! is one message, which is retried until the receiver acknowledges it.
 
 use super::cursor::Cursor;
 use super::receivers::Receiver;
@@ -16,15 +17,17 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use wire::{Nanos, Outbound};
 
-/// About as many postings are read at once. The cursor is stored after them, so a killed node repeats no more.
+/// The approximate number of postings per page. The cursor is saved after each page, so a killed node
+/// redelivers at most one page.
 const PAGE_LEN: usize = 100;
 /// The type of a message with the postings of one position.
 const POSTINGS: &str = "wallet.postings";
-/// The type of a message that says that the receiver will not get the postings up to its position.
+/// The type of the message that tells the receiver that retention has removed undelivered postings up to a
+/// position.
 const REMOVED: &str = "wallet.history_removed";
 const FIRST_RETRY: Duration = Duration::from_secs(1);
 const LONGEST_RETRY: Duration = Duration::from_secs(300);
-/// How often to look for postings without a notification. A node that is catching up sends none.
+/// How often to poll for postings, because a node that is catching up sends no notifications.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct Delivery {
@@ -40,7 +43,8 @@ impl Delivery {
     pub(super) async fn run(self) {
         let wakeup = Arc::<Notify>::default();
         self.app.channels.channel(Topic::Postings(self.receiver.participant)).subscribe(&wakeup);
-        // Before that, the cursor could be ahead of this node without any loss of history.
+        // Wait until the node has caught up. Otherwise a cursor that is ahead of the node would be mistaken
+        // for a loss of history.
         while !self.app.progress.is_current(self.app.clock.now()) {
             tokio::time::sleep(POLL_INTERVAL / 10).await;
         }
@@ -62,7 +66,8 @@ impl Delivery {
         Statement::of(&self.app.state().history, self.receiver.participant, self.receiver.has_all)
     }
 
-    /// Sends the next postings, and advances `after`, which is unknown at first. Returns whether there were any.
+    /// Sends the next page of postings and advances `after`, which is loaded from the saved cursor if it is
+    /// `None`. Returns whether there were any postings.
     async fn send_page(&self, after: &mut Option<Outbound>) -> io::Result<bool> {
         let after = match after {
             Some(after) => after,
@@ -91,7 +96,7 @@ impl Delivery {
         let mut rest = &views[..];
         for (&position, &at) in &times {
             let cursor = Cursor { position, at };
-            // Refusals are in the log too, and have no view.
+            // A position may hold only rejections, which have no view and are not sent.
             let (views, later) = rest.split_at(rest.partition_point(|view| view.seq == position.0));
             if !views.is_empty() {
                 self.deliver(cursor, POSTINGS, views, &mut confirmed).await;
@@ -100,12 +105,13 @@ impl Delivery {
         }
         *after = page.last;
         self.store(&mut confirmed);
-        // Other receivers share this thread, and a page of refusals awaits nothing.
+        // Yield to the other receivers on this thread, since a page with only rejections never awaits.
         tokio::task::yield_now().await;
         Ok(page.has_more || !times.is_empty())
     }
 
-    /// Sends the postings of one position until the receiver confirms them. `unstored` is the cursor before them.
+    /// Sends one message, retrying until the receiver acknowledges it. `unstored` is the unsaved progress
+    /// before this message, which is saved on the first failure.
     async fn deliver(
         &self,
         cursor: Cursor,
@@ -116,7 +122,8 @@ impl Delivery {
         let (Receiver { name, participant, url, signer, .. }, cluster) =
             (&self.receiver, &self.app.configuration.name);
         let (seq, at) = (cursor.position.0, cursor.at.0);
-        // The same at every web node, and another one if the position is used again after a loss of history.
+        // The message id is the same at every web node, so receivers can deduplicate. It includes the time,
+        // so a position reused after a loss of history gets a new id.
         let hash = blake3::hash(format!("{cluster} {participant} {seq} {at}").as_bytes());
         let id = format!("msg_{}{}", &hash.to_hex()[..32], if kind == REMOVED { "_removed" } else { "" });
         let time = jiff::Timestamp::from_nanosecond(at.into())
@@ -154,7 +161,7 @@ impl Delivery {
     }
 }
 
-/// Doubles with each earlier failure. A receiver can ask for more, up to the same limit.
+/// Exponential backoff. The receiver's `Retry-After` can lengthen the delay, but not beyond `LONGEST_RETRY`.
 fn retry_delay(failures: u32, retry_after: Option<Duration>) -> Duration {
     FIRST_RETRY
         .saturating_mul(2_u32.saturating_pow(failures))

@@ -1,10 +1,11 @@
-//! Webhooks for postings: one request for each position of the log at which a participant's balances have changed.
+//! Webhooks for postings: one request for each log position at which a participant's balances changed.
 //!
 //! - `receivers`: the file with URLs and secrets
-//! - `cursor`: how far a receiver has confirmed, on this node's disk
-//! - `delivery`: reads the postings, and sends each position until it is confirmed
+//! - `cursor`: each receiver's acknowledged position, stored on this node's disk
+//! - `delivery`: reads the postings, and retries each position until it is acknowledged
 //!
-//! There is no queue: the participant's postings are one, so a receiver that is down costs neither memory nor disk.
+//! The participant's postings log serves as the queue, so a receiver that is down costs neither memory nor
+//! disk.
 
 mod cursor;
 mod delivery;

@@ -1,4 +1,5 @@
-//! The file that `webhooks` in the section `[web]` names. Errors name the receiver, but never show its secrets or its URL.
+//! Parses the receivers file named by `webhooks` in `[web]`. Errors name the receiver, but never show its
+//! secrets or its URL.
 
 use anyhow::{anyhow, ensure};
 use http_common::webhooks::{Signer, check_url};
@@ -14,14 +15,14 @@ const MAX_NAME_LEN: usize = 64;
 /// A URL that gets the postings of a participant.
 #[derive(Debug)]
 pub(super) struct Receiver {
-    /// Its name in the node's log, and in the name of its cursor's file.
+    /// The receiver's name, used in log messages and in its cursor's file name.
     pub(super) name: String,
     pub(super) participant: ParticipantId,
     pub(super) url: String,
     pub(super) signer: Signer,
-    /// Postings up to this position are not sent by a node without a cursor.
+    /// The position after which delivery starts if there is no saved cursor.
     pub(super) after: Outbound,
-    /// It also gets the deposits and trades of numbered accounts.
+    /// Whether the receiver also gets the deposits and trades of configured (numbered) accounts.
     pub(super) has_all: bool,
 }
 
@@ -45,7 +46,7 @@ enum Include {
 }
 
 pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result<Vec<Receiver>> {
-    // The parser's own message would show the text.
+    // Replace the TOML parser's error message, which quotes the input and could leak a secret.
     let entries: BTreeMap<String, Entry> = toml::from_str(text).map_err(|error| {
         let line = text.bytes().take(error.span().map_or(0, |span| span.start)).filter(|byte| *byte == b'\n').count() + 1;
         anyhow!(

@@ -1,4 +1,4 @@
-//! The ledger in answers and channels.
+//! The JSON representation of ledger accounts, postings and transfers, for responses and channels.
 
 use crate::api::account;
 use crate::api::problem::Code;
@@ -42,10 +42,11 @@ impl From<AccountStatus> for StatusName {
     }
 }
 
-/// The caller's own strings, by their keys.
+/// Client-defined key-value pairs.
 type Metadata = BTreeMap<String, String>;
 
-/// The engine does not look into metadata, so a FIX client may have sent other bytes. They are shown in hexadecimal digits.
+/// Decodes metadata as a JSON map of strings. The engine treats metadata as opaque, so a FIX client may have
+/// sent arbitrary bytes; those are returned in hexadecimal under the key `hex`.
 fn metadata(bytes: &[u8]) -> Metadata {
     serde_json::from_slice(bytes).unwrap_or_else(|_| {
         let digits: Vec<_> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -62,8 +63,8 @@ pub(crate) struct WalletBalance {
     pub(crate) available: String,
     /// What is reserved for open orders and holds.
     pub(crate) withheld: String,
-    /// All that it has paid; holds count once they are posted. Absent for an account that trades, and while the web node lacks the
-    /// history to compute it.
+    /// All that it has paid; holds count once they are posted. Absent for an account that trades, and while
+    /// the web node lacks the history to compute it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) debits: Option<String>,
     /// All that it has received. `credits` minus `debits` is `available` plus `withheld`.
@@ -109,7 +110,7 @@ pub(crate) struct WalletAccount {
 }
 
 impl WalletAccount {
-    /// An account as it stands.
+    /// An account with its current balances.
     pub(crate) fn of(state: &ExchangeState, account: AccountId) -> Self {
         let balances = if state.wallet.accounts.owner_of(account).is_some() {
             let funds = state.wallet.accounts.funds(account);
@@ -250,7 +251,8 @@ impl Annotations {
     }
 }
 
-/// The postings that change a balance, with their details. Call it without the lock of the state.
+/// Converts the postings that change a balance to their API representation, including their stored details.
+/// The caller must not hold the state lock.
 ///
 /// # Errors
 /// The node lacks the details, or their file cannot be read.
@@ -275,7 +277,8 @@ pub(crate) fn posting_views(app: &App, postings: &[Posting]) -> io::Result<Vec<P
     Ok(app.show(&all, view).into_iter().flatten().collect())
 }
 
-/// The same for the entries of a statement, in the order of the log.
+/// Converts a statement's entries to their API representation, in log order. The caller must not hold the
+/// state lock.
 pub(crate) fn entry_views(app: &App, entries: &Entries) -> io::Result<Vec<PostingView>> {
     let mut views = posting_views(app, &entries.postings)?;
     views.extend(app.show(&entries.further, PostingView::of_further));
@@ -283,7 +286,7 @@ pub(crate) fn entry_views(app: &App, entries: &Entries) -> io::Result<Vec<Postin
     Ok(views)
 }
 
-/// What was attached to the hold that a posting ends.
+/// For a post, void or expiry, the details that were attached to the original hold.
 pub(super) fn details_of_hold(app: &App, details: &DetailsLog, end: &Posting) -> io::Result<Option<Details>> {
     let is_end = matches!(end.kind, PostingKind::Post | PostingKind::Void | PostingKind::Expire);
     let Some(number) = { end.held }.checked_sub(1).filter(|_| is_end) else { return Ok(None) };
@@ -336,7 +339,7 @@ pub(crate) struct PostingView {
 }
 
 impl PostingView {
-    /// The columns of a table.
+    /// The columns of the CSV format.
     pub(super) const COLUMNS: [&str; 19] = [
         "seq",
         "time",
@@ -389,7 +392,8 @@ impl PostingView {
         }
     }
 
-    /// `None` for a record that changes no account of its log's owner.
+    /// Converts a posting. Returns `None` for a record that changes none of the log owner's balances, such as
+    /// a rejection.
     pub(crate) fn of(posting: &Posting, state: &ExchangeState) -> Option<Self> {
         let kind = match posting.kind {
             PostingKind::Deposit => PostingType::Deposit,
@@ -440,7 +444,7 @@ fn hold_id(posting: &Posting) -> Option<String> {
     if posting.kind == PostingKind::Sent { None } else { text(posting.hold) }
 }
 
-/// The cluster that receives the money of a posting.
+/// The destination cluster, if the posting is a cross-cluster transfer.
 fn cluster_of(state: &ExchangeState, posting: &Posting) -> Option<String> {
     posting.account_there().and_then(|_| state.wallet.accounts.name(posting.other)?.cluster())
 }
@@ -460,7 +464,8 @@ pub(crate) struct Postings {
     pub(crate) postings: Vec<PostingView>,
     /// Where the next page begins; absent on the last one.
     pub(crate) next: Option<String>,
-    /// Pass it with a later `after`, to be told if a restore has undone these postings. Absent in the history of one account.
+    /// Pass it with a later `after`, to be told if a restore has undone these postings. Absent in the history
+    /// of one account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) history: Option<String>,
     /// The cluster where the account is now, if it has moved. Its later changes are there.
@@ -549,7 +554,8 @@ pub(crate) struct Holds {
 }
 
 impl TransferView {
-    /// Adds what the request has attached.
+    /// Adds the request's metadata and reference, and expands hashed ids and account names to their full
+    /// strings.
     pub(super) fn with_details(mut self, details: &Details) -> Self {
         self.annotations.add(details, true);
         self.reference = details.reference().map(str::to_owned).or(self.reference);
@@ -561,7 +567,8 @@ impl TransferView {
         self
     }
 
-    /// A transfer by its postings, and the end of its hold if there is one.
+    /// Builds a transfer from its postings. For a resolved hold, `end` is the posting of its post, void or
+    /// expiry.
     pub(super) fn of(state: &ExchangeState, postings: &[Posting], end: Option<&Posting>) -> Option<Self> {
         let first = postings.first()?;
         let (currency, expires) = (first.currency, first.expires);
@@ -599,7 +606,8 @@ impl TransferView {
         };
         let posted = end.filter(|end| end.kind == PostingKind::Post && has_arrived != Some(false));
         let reason = end.map_or(first.reason, |end| end.reason);
-        // A group was answered with the reason of the operation at fault.
+        // Drop `LinkedFailed` to match the group's original response, which gave the reason of the operation
+        // at fault.
         let detail = first.refusal_detail().filter(|detail| *detail != RefusalDetail::LinkedFailed);
         let problem = match (has_arrived, RejectReason::try_read_from_bytes(&[reason]), detail) {
             (Some(false), ..) => Some(super::problems::returned()),

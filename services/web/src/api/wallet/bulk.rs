@@ -1,5 +1,7 @@
-//! Many requests to the ledger in one HTTP request. Each is executed or refused by itself, in their order, and answered as if it had come
-//! alone.
+//! The batch endpoint: many ledger requests in one HTTP request.
+//!
+//! The requests execute in order, and each gets the response that it would get alone. A batch is not atomic;
+//! clients that need atomicity use a group, which can be one item of a batch.
 
 use super::executed::{Executed, ExecutedGroup, OpenedAccount};
 use super::groups;
@@ -20,9 +22,9 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
-/// The address.
+/// The path of the batch endpoint.
 pub(in crate::api) const PATH: &str = "/v1/wallet/bulk";
-/// The requests of a batch.
+/// The allowed number of requests in a batch.
 const REQUESTS: RangeInclusive<usize> = 1..=1_000;
 
 /// The answers to a batch, in the order of its requests.

@@ -1,4 +1,8 @@
-//! Transfers between clusters that are not linked: what coordinators read and request. `docs/guides/several-clusters.md` has the protocol.
+//! The coordinators' endpoints for transfers between clusters that are not linked.
+//!
+//! A coordinator lists the transfers in flight, credits each in the destination cluster, and then posts or
+//! voids it here. Both steps use the transfer's `credit_id` as their idempotency key, so coordinators can
+//! safely retry or race. `docs/guides/several-clusters.md` has the protocol.
 
 use super::answers::{TransferView, amount_of, code, is_owned};
 use super::executed::Executed;
@@ -50,7 +54,7 @@ pub(crate) struct SentTransfer {
 }
 
 impl SentTransfer {
-    /// `None` if the credit account here stands for no cluster.
+    /// Returns `None` if the transfer's local credit account is not named after another cluster.
     fn of(state: &ExchangeState, sent: &OpenTransfer) -> Option<Self> {
         Some(Self {
             credit_id: sent.credit_id.to_string(),
@@ -170,7 +174,8 @@ pub(in crate::api) async fn void_sent(
     let mut fields = read_body(&body)?;
     let refusal = fields.text("refusal")?;
     fields.finish()?;
-    // A code that this node does not know is no reason to keep the money.
+    // Void the transfer even if this node does not know the code. The payer must get the money back
+    // regardless.
     let reason = refusal.and_then(|code| match &*code {
         "maxBalanceExceeded" => Some(RejectReason::OutOfRange),
         "transitAccount" => Some(RejectReason::AccountNotPermitted),
@@ -184,7 +189,8 @@ fn read_body(body: &Bytes) -> Result<Fields, Problem> {
     if is_empty { Fields::of_query(None) } else { Fields::of_body(body) }
 }
 
-/// Ends money for another cluster. It ends once, under the id of its credit.
+/// Posts or voids a cross-cluster transfer. Its `credit_id` is the idempotency key, so it is resolved only
+/// once.
 async fn resolve(
     app: &App,
     trader: Trader,
@@ -197,7 +203,7 @@ async fn resolve(
     Ok(json(&Executed::of(&app.state(), operation.id().text().as_str().into(), &report)))
 }
 
-/// The request that ends the money with this `credit_id`.
+/// Builds the operation that posts or voids the cross-cluster transfer with this `credit_id`.
 pub(super) fn resolution(
     app: &App,
     trader: Trader,
@@ -224,16 +230,17 @@ pub(super) fn resolution(
     }))
 }
 
-/// The answer to that request.
+/// Maps the result of posting or voiding a cross-cluster transfer to the error that coordinators expect.
 pub(super) fn resolved(executed: Result<LedgerReport, Problem>) -> Result<LedgerReport, Problem> {
     executed.map_err(|problem| match problem.code {
-        // Another coordinator was faster, with the same or another outcome.
+        // Another coordinator resolved the transfer first, with the same or a different outcome.
         Code::HoldFinished | Code::TransactionIdReused => problems::not_on_its_way(),
         _ => problem,
     })
 }
 
-/// Makes sure that no request with this id is executed from now on, and shows what became of the one that was.
+/// Makes sure that no request with this id is executed from now on, and shows what became of the one that
+/// was.
 #[utoipa::path(
     delete, path = "/v1/wallet/transfers/{transaction_id}", tag = "wallet", operation_id = "cancelTransfer",
     params(("transaction_id" = String, Path, description = "the id of the request", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")),
@@ -268,8 +275,10 @@ pub(in crate::api) async fn cancel(
     Ok(json(&known.view(&app, &asked)?))
 }
 
-/// Uses an id up, unless it is used. No hold is named like the request that ends it, so this one is always rejected, for good. The
-/// participant may be stopped, and needs no account for it.
+/// Consumes an idempotency key if it is still unused, so that no later request can execute under it.
+///
+/// This sends a void that names its own id as the hold. No such hold can exist, so the rejection is final. It
+/// works even for a participant that is stopped or has no account.
 async fn use_up(app: &App, trader: Trader, id: ClOrdId) -> Result<(), Problem> {
     let void = Resolve { id, hold: id, amount: Money(0), action: HoldAction::Void, reserved: [0; 7] };
     match send(app, trader, &OwnedOperation::new(&void)).await?.result {

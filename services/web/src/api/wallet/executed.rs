@@ -1,4 +1,4 @@
-//! The answers to requests that change the ledger.
+//! The responses to ledger writes.
 
 use super::answers::{TransferStatus, TransferView, WalletAccount};
 use crate::json::short_amount;
@@ -13,8 +13,8 @@ use wire::Money;
 /// A request that was executed, now or before.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Executed {
-    /// `success`; for another cluster also `pending`, and `failed` if it has rejected the money. A rejection here has another HTTP
-    /// status, and a `code`.
+    /// `success`; for another cluster also `pending`, and `failed` if it has rejected the money. A rejection
+    /// here has another HTTP status, and a `code`.
     #[serde(rename = "Status")]
     pub(crate) status: &'static str,
     /// The id of the request. For a post or void without a `transaction_id` of its own: that of the hold.
@@ -57,12 +57,12 @@ pub(crate) struct ResultingBalance {
 }
 
 impl Executed {
-    /// The answer with this report.
+    /// Builds the response from the gateway's report.
     pub(super) fn of(state: &ExchangeState, transaction_id: SmolStr, report: &LedgerReport) -> Self {
         let currency = report.currency.and_then(|code| state.ledger.find_currency(code.as_bytes()));
         let text = |value: Money| currency.map(|(_, currency)| short_amount(value, currency.decimals));
         let balance = |balance: &ReportedBalance| {
-            // An account whose opening has not arrived here has no name yet.
+            // Omit an account whose opening has not reached this node yet, because its name is unknown.
             state.wallet.owner_of(&state.ledger, balance.account)?;
             Some(ResultingBalance {
                 account: state.wallet.short_name(balance.account),
@@ -82,7 +82,7 @@ impl Executed {
         }
     }
 
-    /// Adds what has become of money for another cluster. It is pending unless more is known.
+    /// Sets the status of a cross-cluster transfer. It is `pending` unless `transfer` shows an outcome.
     pub(super) fn sent(self, transfer: Option<TransferView>) -> Self {
         let status = match transfer.as_ref().map(|transfer| transfer.status) {
             None | Some(TransferStatus::Pending) => "pending",
@@ -93,7 +93,7 @@ impl Executed {
     }
 }
 
-/// An account that was opened, now or before.
+/// The response for an account that was opened by this request or an earlier one.
 #[derive(Serialize)]
 pub(crate) struct OpenedAccount {
     #[serde(flatten)]
@@ -102,7 +102,8 @@ pub(crate) struct OpenedAccount {
     pub(super) repeated: bool,
 }
 
-/// One object with all fields. The derived schema would be an `allOf`, which not every generator of clients reads.
+/// Written by hand as one flat object. The derived schema would use `allOf`, which some client generators do
+/// not support.
 impl PartialSchema for OpenedAccount {
     fn schema() -> RefOr<Schema> {
         let RefOr::T(Schema::Object(account)) = WalletAccount::schema() else {

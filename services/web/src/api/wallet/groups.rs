@@ -1,4 +1,8 @@
-//! Atomic groups: operations that are executed all or not at all.
+//! Atomic groups of ledger operations.
+//!
+//! A group is sent to the engine as one chain of linked operations, which succeeds or fails as a whole.
+//! Operations without a `transaction_id` get one derived from the group's first explicit id, so retrying a
+//! group is idempotent.
 
 use super::executed::ExecutedGroup;
 use super::requests::{KINDS, Kind, Request, Unread};
@@ -41,7 +45,7 @@ pub(in crate::api) async fn execute(
     writes::execute_one(&app, trader, group).await
 }
 
-/// A list of requests has no id as a whole.
+/// Rejects an Idempotency-Key header on a batch or group, whose items carry their own ids.
 pub(super) fn refuse_key(headers: &HeaderMap) -> Result<(), Problem> {
     let detail = "the requests of a batch or group have ids of their own: transaction_id";
     match IdempotencyKey::of_header(headers)? {
@@ -50,14 +54,14 @@ pub(super) fn refuse_key(headers: &HeaderMap) -> Result<(), Problem> {
     }
 }
 
-/// Counts the items of a list for the key's rate.
+/// Charges the items of a batch or group to the API key's rate limit.
 pub(super) fn count(app: &App, trader: Trader, list: &'static str, items: usize) -> Result<(), Problem> {
     let (count, most) = (u32::try_from(items).unwrap_or(u32::MAX), app.settings().max_key_rate);
     if count > most {
         let detail = format!("a key may send {most} requests a second, and so at once: split these {count}");
         return Err(Problem::rule(list, Code::InvalidField, detail));
     }
-    // One was counted with the HTTP request itself.
+    // Admission has already charged one for the HTTP request itself.
     trader.count(app, count - 1)
 }
 
@@ -93,7 +97,7 @@ pub(super) fn read(app: &App, trader: Trader, mut fields: Fields) -> Result<Writ
     numbered(items, read).map(Write::Group)
 }
 
-/// Reads each operation, with its number from 1. An error names the operation.
+/// Calls `read` with each operation and its 1-based index, and adds that index to any error.
 fn numbered<T, R>(
     items: Vec<T>,
     mut read: impl FnMut(usize, T) -> Result<R, Problem>,
@@ -104,7 +108,8 @@ fn numbered<T, R>(
         .collect()
 }
 
-/// The id of an operation that has none. It is the same whenever the group is sent, which makes that a repetition.
+/// Derives an id for a group's operation that has none. It is deterministic, so the engine recognises a
+/// resent group as a retry.
 fn derived_id(first: ClOrdId, number: usize) -> ClOrdId {
     idempotency::cl_ord_id_of(blake3::hash(
         &[b"group ", first.text().as_bytes(), format!(" {number}").as_bytes()].concat(),

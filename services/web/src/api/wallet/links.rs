@@ -1,4 +1,8 @@
-//! What coordinators and repairs ask of a linked cluster. The crate `transit` has the messages and their meaning.
+//! The endpoints that coordinators and repairs use for transfers between linked clusters. The `transit` crate
+//! defines the messages and their meaning.
+//!
+//! Results carry a position that identifies the log's history, so that a coordinator can detect when a
+//! restore has undone something that it relied on.
 
 use super::answers::is_owned;
 use super::lookup::find_request;
@@ -30,10 +34,10 @@ use wire::terms::Overdraft;
 use wire::{AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Money, Outbound, ParticipantId};
 use zerocopy::TryFromBytes;
 
-/// Its body may be as long as that of a batch.
+/// The path for executing coordinator steps. It has the same body size limit as a batch.
 pub(in crate::api) const STEPS_PATH: &str = "/v1/wallet/links/steps";
 
-/// The state as the owner of a key sees it.
+/// A view of the state that is restricted to one participant's accounts.
 struct Owned<'a>(&'a ExchangeState, ParticipantId);
 
 impl Owned<'_> {
@@ -72,7 +76,7 @@ impl Ledger for Owned<'_> {
 }
 
 fn read_body<T: serde::de::DeserializeOwned>(body: &Bytes) -> Result<T, Problem> {
-    // The usual errors for what is no JSON object.
+    // Parse generically first, so that a body that is not a JSON object gets the API's usual errors.
     Fields::of_body(body)?;
     serde_json::from_slice(body).map_err(|error| {
         Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::InvalidField, error.to_string())
@@ -89,7 +93,7 @@ fn money_of(state: &ExchangeState, currency: CurrencyId, units: Money) -> (Amoun
     known.map(|currency| (Amount::new(units, currency.decimals), currency.code)).unwrap_or_default()
 }
 
-/// The request of a `Sent` posting, without its attachments.
+/// Reconstructs a cross-cluster transfer request from its `Sent` posting, without its attachments.
 fn remittance(state: &ExchangeState, sent: &Posting) -> Remittance {
     let (amount, currency) = money_of(state, sent.currency, sent.amount);
     Remittance {
@@ -105,7 +109,7 @@ fn remittance(state: &ExchangeState, sent: &Posting) -> Remittance {
     }
 }
 
-/// An open transfer as far as the state has it, and its posting.
+/// The in-memory data of an open cross-cluster transfer, with its posting and request if this node has them.
 type Open = (Listed, Option<(Posting, Remittance)>);
 
 fn open_of(state: &ExchangeState, transfer: &OpenTransfer) -> Open {
@@ -117,7 +121,8 @@ fn open_of(state: &ExchangeState, transfer: &OpenTransfer) -> Open {
     (Listed { credit_id, seq: event.0, amount, request, is_repair: false }, posting)
 }
 
-/// Adds the request. A node that lacks its history lists the transfer without it, so that the money does not wait.
+/// Completes a listed transfer with its full request. If this node lacks that history, the transfer is listed
+/// anyway, so that it is not delayed.
 fn with_request((listed, posting): Open, details: &DetailsLog) -> Listed {
     let whole = posting.and_then(|(posting, request)| {
         Some(request.with_attachments(details.read(&posting).ok()?.attachments()))
@@ -154,7 +159,8 @@ pub(in crate::api) async fn poll(
             format!("name at most {MAX_PARTNERS} clusters, each once"),
         ));
     }
-    // As for other reads: a repair must see what its own steps have done.
+    // This POST is really a read, so it needs read-your-writes: a repair must see the effects of its own
+    // steps.
     crate::answered::AnsweredOrders::arrived(&app).await;
     let (mut listing, pages, details) = {
         let state = app.state();
@@ -173,7 +179,7 @@ pub(in crate::api) async fn poll(
                     partner.coordinator.map(|id| shares.join(app.clock.now(), name, id)).unwrap_or_default();
                 let open = partner.after.into_iter().flat_map(|after| sent.through(via, Outbound(after)));
                 let own = open.filter(|transfer| listing.share.contains(transfer.event.0));
-                // One more than a page tells that further ones follow.
+                // Fetch one more than a page, to detect whether more follow.
                 page.extend(
                     own.take(PAGE_LEN + 1).map(|transfer| (transfer.event.0, open_of(&state, transfer))),
                 );
@@ -224,7 +230,7 @@ pub(in crate::api) async fn steps(
     if !(1..=most).contains(&steps.len()) {
         return Err(Problem::rule("steps", Code::InvalidField, format!("send 1 to {most} steps at once")));
     }
-    // One was counted with the request itself.
+    // Admission has already charged one for the HTTP request itself.
     trader.count(&app, steps.len() as u32 - 1)?;
     let prepared: Vec<_> = {
         let state = app.state();
@@ -255,7 +261,8 @@ fn operation_of(bytes: &[u8]) -> Result<OwnedOperation, Outcome> {
     operation.as_ref().map(OwnedOperation::of).ok_or_else(|| Outcome::refused(RejectReason::OutOfRange))
 }
 
-/// `late` is the error of an earlier wait for events, after which no other step waits.
+/// Converts a step's report into its result, looking up the id's first use if necessary. `late` records a
+/// timeout in waiting for events, so that the remaining steps fail at once instead of each waiting again.
 async fn result_of(
     app: &App,
     trader: Trader,
@@ -274,7 +281,8 @@ async fn result_of(
         late.clone().map_or(Ok(()), Err)?;
         let (operation, owner) = (operation.get(), owner_of(&app.state(), trader));
         let used = used_id(app, operation.booked_for().unwrap_or(owner), operation.id(), step.via())?;
-        // A node that still shows a lost history must not answer for the present one.
+        // Trust the lookup only if this node's state contains the report's position. After a restore, it may
+        // still hold the lost history.
         let state = app.state();
         if position.is_some_and(|position| state.wallet.sent.links.has(position, state.place.outbound)) {
             return Ok(StepResult { outcome: step.outcome_of_used(&operation, reason, used), position });
@@ -304,7 +312,7 @@ fn used_id(
     Ok(Some(UsedId { refusal, fingerprint: known.fingerprint(), entry }))
 }
 
-/// Whether it is the debit of a transfer.
+/// Whether the posting is the debit side of an immediate transfer.
 fn is_paid(posting: &Posting) -> bool {
     posting.kind == PostingKind::Transfer && { posting.amount } < Money(0)
 }
@@ -321,7 +329,8 @@ fn paid_entry(app: &App, posting: &Posting, details: &DetailsLog) -> Result<Entr
     ))
 }
 
-/// The entry for a post into a transit account. `None` if it has ended an ordinary hold.
+/// The entry for a post into a transit account. Returns `None` if the post resolved an ordinary hold instead
+/// of a cross-cluster transfer.
 fn posted_entry(
     app: &App,
     post: &Posting,

@@ -1,4 +1,7 @@
-//! Finds a request by its id.
+//! Looks up past ledger requests by id, for status queries, retries and reversals.
+//!
+//! A lookup never mistakes missing history for an unused id. It returns an error instead, because a client
+//! would take "unknown" to mean "not executed".
 
 use super::answers::{TransferView, details_of_hold};
 use super::{owner_of, problems};
@@ -12,21 +15,22 @@ use std::cell::Cell;
 use std::io;
 use wire::{ClOrdId, Outbound, ParticipantId};
 
-/// A request as it stands in the log, with the end of its hold.
+/// A past ledger request, as recorded in the postings. For a resolved hold, `end` is its post, void or
+/// expiry.
 pub(super) struct KnownTransfer {
-    /// Its legs, or its one posting in the log of its participant.
+    /// The request's legs, or its single posting, from the requester's postings log.
     pub(super) postings: Vec<Posting>,
     pub(super) end: Option<Posting>,
-    /// The other side of its transfer or post, if that is in the same log.
+    /// The credit side of the transfer or post, if it is in the same postings log.
     pub(super) credit: Option<Posting>,
 }
 
 impl KnownTransfer {
-    /// The request whose first posting has this number.
+    /// Reads the rest of a request, given its first posting and that posting's record number.
     pub(super) fn at(log: &LogView<Posting>, (number, first): (u64, Posting)) -> io::Result<Self> {
         let postings = if first.legs > 1 { log.range(number, first.legs.into())? } else { vec![first] };
         let is_paid = matches!(first.kind, PostingKind::Transfer | PostingKind::Post);
-        // A custodian's copy may stand between the two.
+        // Look two records ahead, because a custodian's copy may lie between the debit and the credit.
         let later = if is_paid { log.range(number + 1, 2)? } else { Vec::new() };
         let is_credit = |posting: &Posting| {
             (posting.event, posting.account, posting.id, posting.hold)
@@ -35,12 +39,13 @@ impl KnownTransfer {
         Ok(Self { postings, end: None, credit: later.into_iter().find(is_credit) })
     }
 
-    /// By which the engine recognises the request; `None` before rules 6.
+    /// The hash by which the engine recognises a retry of the request. `None` before rules version 6.
     pub(super) fn fingerprint(&self) -> Option<u64> {
         self.postings.first().map(|first| first.fingerprint).filter(|fingerprint| *fingerprint != 0)
     }
 
-    /// The answer that shows it, with its metadata. `asked` is its id as the client has written it.
+    /// Builds the request's API representation, including its metadata. `asked` is the id as the client wrote
+    /// it.
     pub(super) fn view(&self, app: &App, asked: &str) -> Result<TransferView, Problem> {
         let first = self.postings.first().ok_or_else(problems::unknown_transfer)?;
         let log = DetailsLog::of(&app.state().history);
@@ -62,7 +67,7 @@ impl KnownTransfer {
             (view.refusal, view.detail) = (Some(problem.code), Some(problem.detail));
         }
         if first.kind == PostingKind::Executed {
-            // Only the key of a long id is stored.
+            // This kind of record stores only the hash of a long id, so echo the client's string.
             asked.clone_into(&mut view.transaction_id);
         }
         if let Some((id, end)) = view.resolved_by.as_mut().zip(self.end.as_ref()) {
@@ -72,7 +77,7 @@ impl KnownTransfer {
     }
 }
 
-/// The request of the key's owner with this id. See [`find_request`].
+/// Looks up a request of the API key's owner by id. See [`find_request`].
 pub(super) fn find_transfer(
     app: &App,
     trader: Trader,
@@ -82,8 +87,8 @@ pub(super) fn find_transfer(
     find_request(app, owner, id)
 }
 
-/// The request of a participant with this id. `None` means that the id is unused up to the node's position. If the node lacks the history
-/// to tell, the error is `historyUnavailable`.
+/// Looks up a participant's request by id. `None` means that the id is unused as of this node's position. If
+/// the node lacks the history to tell, the error is `historyUnavailable`.
 pub(super) fn find_request(
     app: &App,
     owner: ParticipantId,
@@ -92,7 +97,7 @@ pub(super) fn find_request(
     find_with_position(app, owner, id).map(|(known, _)| known)
 }
 
-/// The same, with the position of the log that it shows.
+/// Looks up a participant's request by id, and also returns the log position that the result reflects.
 pub(super) fn find_with_position(
     app: &App,
     owner: ParticipantId,
@@ -120,23 +125,25 @@ pub(super) fn find_with_position(
     find().map(|known| (known, position)).map_err(|error| history_unavailable(&error))
 }
 
-/// Finds the first postings of repeated requests. Those of a batch stand one after the other, and then need no index.
+/// Finds the original postings of retried requests. A batch's postings are consecutive, so the record after
+/// the last match is tried before the index.
 pub(super) struct Repetitions {
     owner: ParticipantId,
     log: LogView<Posting>,
-    /// The number behind the postings that were found last.
+    /// The record number that follows the last match.
     next: Cell<Option<u64>>,
 }
 
 impl Repetitions {
-    /// For the requests that the state has now.
+    /// Creates a lookup over the postings that the state has at this moment.
     pub(super) fn new(app: &App, trader: Trader) -> Self {
         let state = app.state();
         let owner = owner_of(&state, trader);
         Self { owner, log: state.history.log(LogKey::Postings(owner)), next: Cell::new(None) }
     }
 
-    /// `None` if the request has not arrived here, or its postings were removed.
+    /// Finds the original request. Returns `None` if it has not reached this node, or retention has removed
+    /// its postings.
     pub(super) fn find(
         &self,
         app: &App,

@@ -1,16 +1,20 @@
-//! The ledger over HTTP: accounts, transfers, holds and their past.
+//! The ledger's HTTP API: accounts, transfers, holds and their history.
+//!
+//! A write is parsed, turned into engine operations and sent to a gateway. The engine checks balances and
+//! deduplicates by `transaction_id`, so a client can safely retry at any web node. Reads are served from this
+//! node's state and history files.
 //!
 //! | file | job |
 //! |---|---|
-//! | `singles`, `groups`, `bulk` | the endpoints that change the ledger: one request, several as a whole, many each by itself |
-//! | `requests`, `schemas` | read and describe their bodies |
-//! | `writes`, `prepare`, `submit` | execute requests in their order; turn them into operations; send those |
-//! | `repeats` | compares a request with the first one that had its id |
-//! | `executed`, `problems` | the answers to requests, and refusals by the ledger |
+//! | `singles`, `groups`, `bulk` | the write endpoints: single requests, atomic groups and batches |
+//! | `requests`, `schemas` | parse and describe the request bodies |
+//! | `writes`, `prepare`, `submit` | run requests in order; turn them into operations; send those |
+//! | `repeats` | compares a retry with the original request |
+//! | `executed`, `problems` | success and error responses to writes |
 //! | `answers` | accounts, postings and transfers in JSON |
-//! | `reads`, `lookup` | accounts and their past; requests by their ids |
-//! | `position` | how recent a read must be |
-//! | `clusters`, `links` | transfers between clusters: without a link; behind the fence, and their repair |
+//! | `reads`, `lookup` | the read endpoints; lookup of requests by id |
+//! | `position` | read consistency |
+//! | `clusters`, `links` | cross-cluster transfers: between unlinked clusters; fenced by a link, with repairs |
 
 pub(crate) mod answers;
 pub(super) mod bulk;

@@ -1,4 +1,8 @@
-//! How recent a read must be, and the position of the log at which it is answered.
+//! Read consistency for the ledger API.
+//!
+//! A web node's state lags behind the log. Responses therefore report the log position that they reflect, and
+//! a client can demand a minimum position (`min_seq`) or a linearizable read (`consistent`). For the latter,
+//! the node sends a probe through the log and waits until it has applied the probe's event.
 
 use super::{requests, submit};
 use crate::api::fields::Fields;
@@ -19,9 +23,9 @@ use wire::batch::Resolve;
 use wire::terms::HoldAction;
 use wire::{ClOrdId, Money, Nanos, Outbound, SessionId};
 
-/// The header with the position of the log that an answer shows.
+/// The response header with the log position that the response reflects.
 const SEQ: HeaderName = HeaderName::from_static("lockstep-seq");
-/// The limit of each wait.
+/// The timeout for each wait for a probe or a log position.
 const MAX_WAIT: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 const NOTHING_READ: &str = "retry later, or ask another web node";
@@ -30,7 +34,8 @@ const NOTHING_READ: &str = "retry later, or ask another web node";
 #[derive(Clone, Copy, Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Freshness {
-    /// Include everything up to this position of the log, such as the `seq` of a write. Waits for up to 5 seconds.
+    /// Include everything up to this position of the log, such as the `seq` of a write. Waits for up to 5
+    /// seconds.
     #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
     min_seq: Option<u64>,
     /// Include everything that any node has answered before this request. Takes as long as a write.
@@ -47,7 +52,7 @@ impl Freshness {
         self.consistent == Some(true)
     }
 
-    /// Waits until the state includes it.
+    /// Waits until the state is as fresh as the client has asked for.
     pub(crate) async fn wait(self, app: &App, trader: Trader) -> Result<(), Problem> {
         if self.is_consistent() {
             catch_up(app, trader).await?;
@@ -56,8 +61,8 @@ impl Freshness {
     }
 }
 
-/// The identity of the log's history up to the node's position. A reader stores it with its position, because a
-/// restored cluster uses the same positions again. There is none before rules version 6.
+/// The identity of the log's history up to the node's position. A reader stores it with its position, because
+/// a restored cluster uses the same positions again. There is none before rules version 6.
 pub(crate) fn history_of(state: &ExchangeState) -> Option<String> {
     let history = state.wallet.sent.links.position(state.place.outbound).history;
     (history != Token(0)).then(|| history.into())
@@ -69,7 +74,8 @@ pub(crate) fn read_history(fields: &mut Fields) -> Result<Option<Token>, Problem
     fields.text("history")?.map(|text| Token::try_from(text.to_string()).map_err(invalid)).transpose()
 }
 
-/// Fails if a reader's position was lost in a restore. Without its history, that shows only as long as the position is beyond the end of the log.
+/// Fails if a restore has undone a reader's position. Without the reader's `history` token, this is
+/// detectable only while the position is beyond the end of the log.
 pub(crate) async fn check_not_lost(
     app: &App,
     trader: Trader,
@@ -96,7 +102,7 @@ pub(crate) async fn check_not_lost(
     }
 }
 
-/// Adds the position of the log that an answer shows.
+/// Adds the `Lockstep-Seq` header with the log position that the response reflects.
 pub(crate) fn stamped(answer: impl IntoResponse, position: Outbound) -> Response {
     ([(SEQ, position.0)], answer).into_response()
 }
@@ -114,7 +120,8 @@ pub(crate) async fn wait_for_position(app: &App, position: Outbound) -> Result<(
     Ok(())
 }
 
-/// Waits until the state has every event before this time, and no further one can follow. `field` names the time.
+/// Waits until the log's time has reached `end`, so that balances before that time are final. `field` names
+/// the request's time parameter in errors.
 pub(crate) async fn wait_for_time(
     app: &App,
     trader: Trader,
@@ -131,23 +138,24 @@ pub(crate) async fn wait_for_time(
         return Err(Problem::rule(field, Code::InvalidTime, detail));
     }
     sleep(ahead).await;
-    // A quiet log has no later event, until the probe causes one.
+    // An idle log has no later event to advance its time. The probe creates one.
     catch_up(app, trader).await?;
     let then = format!("the log has not passed the time of {field} yet; retry later");
     if has_passed() { Ok(()) } else { Err(Problem::not_current(&app.progress, app.clock.now(), &then)) }
 }
 
-/// When the last answered probe was sent, and its event.
+/// When the last successful probe was sent, and the event that it produced.
 type LastProbe = Option<(Instant, Outbound)>;
 
-/// The probes of each key. One is in flight at a time, and serves all reads that began before it was sent.
+/// The consistency probes of each API key. Only one is in flight at a time, and it serves all reads that
+/// began before it was sent.
 #[derive(Debug, Default)]
 pub(crate) struct Probes(Mutex<BTreeMap<SessionId, Arc<tokio::sync::Mutex<LastProbe>>>>);
 
-/// Waits until the state has everything that any node had answered when this was called.
+/// A read barrier: waits until the state includes everything that any node had acknowledged before this call.
 ///
-/// A request that is sent now is sequenced after all of that, whichever sequencer is active and however far the loggers lag. So its event is
-/// a sufficient position, and no clock is trusted.
+/// A probe sent now is sequenced after all those writes, whichever sequencer leads and however far the
+/// loggers lag. Waiting for the probe's event is therefore sufficient, and does not rely on clocks.
 pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
     let began = Instant::now();
     let last = Arc::clone(
@@ -165,7 +173,7 @@ pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
     };
     match timeout(MAX_WAIT, probed).await {
         Ok(Ok(event)) => wait_for_position(app, event).await,
-        // A read has no unknown outcome.
+        // `OutcomeUnknown` makes no sense for a read, so it is reported below as `NotCurrent`.
         Ok(Err(problem)) if problem.code != Code::OutcomeUnknown => Err(problem),
         _ => {
             let then = format!("the exchange has not confirmed its position in time; {NOTHING_READ}");
@@ -174,7 +182,8 @@ pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
     }
 }
 
-/// Sends a request that the engine refuses, and returns the event of the refusal. No client can use an id of this kind.
+/// Sends a request that the engine always rejects, and returns the rejection's event number. Its id is from a
+/// reserved range, so it cannot collide with a client's.
 async fn probe(app: &App, trader: Trader) -> Result<Outbound, Problem> {
     let id = ClOrdId::of_repair(zerocopy::IntoBytes::as_bytes(&app.cl_ord_ids.next()));
     let void = Resolve { id, hold: id, amount: Money(0), action: HoldAction::Void, reserved: [0; 7] };

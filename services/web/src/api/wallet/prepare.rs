@@ -1,4 +1,8 @@
-//! Turns requests into operations. Posts and reversals need an earlier request for that.
+//! Turns parsed ledger requests into engine operations.
+//!
+//! Most requests are complete as parsed. A post with an amount needs its hold's currency, and a reversal
+//! needs the original's accounts and amounts, so both look up the earlier request in this node's state. That
+//! state may lag, so the caller catches up and retries before it reports such a request as unknown.
 
 use super::lookup::{KnownTransfer, find_transfer};
 use super::requests::{self, HoldEnd, Reference, Request, Reversal};
@@ -16,7 +20,7 @@ use wire::terms::{AmountRule, HoldAction, TransferMode};
 use wire::{AccountId, AccountName, AttachmentKind, ClOrdId, CurrencyId, Money};
 use zerocopy::IntoBytes;
 
-/// The operation of a request. `before` are the operations before it in its group.
+/// Builds the operation for a request. `before` holds the preceding operations of its group.
 pub(super) fn operation(
     app: &App,
     trader: Trader,
@@ -30,12 +34,12 @@ pub(super) fn operation(
     }
 }
 
-/// Whether a refusal by [`operation`] may only be due to events that have not arrived here.
+/// Whether an error from [`operation`] could be caused merely by this node's state lagging behind.
 pub(super) fn may_be_outdated(problem: &Problem) -> bool {
     matches!(problem.code, Code::UnknownTransfer | Code::NotReversible)
 }
 
-/// The posting of a hold, and its end.
+/// Finds a hold's posting and, if the hold is resolved, its post, void or expiry.
 pub(super) fn find_hold(
     app: &App,
     trader: Trader,
@@ -50,7 +54,8 @@ pub(super) fn find_hold(
     Ok((held, known.end.take().map(|end| KnownTransfer { postings: vec![end], ..known })))
 }
 
-/// The engine knows every open hold, so this node needs it only for the currency of an amount.
+/// Builds a post or void. The engine validates the hold, so it is looked up here only if an amount must be
+/// parsed in its currency.
 fn end_hold(
     app: &App,
     trader: Trader,
@@ -80,7 +85,8 @@ fn end_hold(
     Ok(OwnedOperation::new(&batch::Resolve { id, hold, amount, action, reserved: [0; 7] }))
 }
 
-/// The request that has ended a hold, if it did what this operation asks for. `None` while the hold is open here.
+/// Returns the request that resolved a hold, if it had the same effect as `asked`. Returns `None` if this
+/// node still sees the hold as open, and an error if it was resolved differently.
 pub(super) fn same_end(
     app: &App,
     trader: Trader,
@@ -96,7 +102,8 @@ pub(super) fn same_end(
     if is_same { Ok(Some(known)) } else { Err(problems::unknown_hold()) }
 }
 
-/// Fails if a post or void was refused before its hold was placed. Its id keeps that refusal, whatever has become of the hold.
+/// Fails if this post or void was rejected because it arrived before its hold. That rejection consumed its id
+/// and stays final, whatever has happened to the hold since.
 pub(super) fn check_not_overtaken(app: &App, trader: Trader, asked: &batch::Resolve) -> Result<(), Problem> {
     let position = |id| {
         Ok::<_, Problem>(
@@ -109,7 +116,7 @@ pub(super) fn check_not_overtaken(app: &App, trader: Trader, asked: &batch::Reso
     Ok(())
 }
 
-/// Builds the transfer that moves back what the original has moved.
+/// Builds the transfer that undoes the original one.
 fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperation, Problem> {
     let known = find_transfer(app, trader, reversal.original)?.ok_or_else(problems::unknown_transfer)?;
     let first = known.postings.first().ok_or_else(problems::unknown_transfer)?;
@@ -158,7 +165,8 @@ fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperat
                 .with_bytes(AttachmentKind::Legs, legs.as_bytes())
         }
         (PostingKind::Hold, None) => return refuse("this hold was not posted: void it if it is still open"),
-        // With two ids the same money could be moved back twice.
+        // Allow reversal only under the hold's id. Accepting the post's id too would let the same money be
+        // reversed twice.
         (PostingKind::Post, _) => return refuse("this is the id of a post: reverse the hold, under its id"),
         (PostingKind::Sent, _) => {
             return refuse("this money went to another cluster: send it back from there");

@@ -1,4 +1,4 @@
-//! Refusals by the ledger, as HTTP has them.
+//! Maps ledger rejections to HTTP errors.
 
 use crate::api::problem::{Code, Problem};
 use crate::api::refusals;
@@ -10,7 +10,7 @@ use wire::event::RejectReason;
 use wire::{AttachmentKind, Nanos};
 use zerocopy::TryFromBytes;
 
-/// The error for a request that the ledger refused.
+/// The error for a request that the ledger rejected.
 pub(super) fn of(reason: RejectReason) -> Problem {
     use RejectReason as R;
     let refused = |code, detail: &str| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail);
@@ -63,7 +63,7 @@ pub(super) fn of(reason: RejectReason) -> Problem {
     }
 }
 
-/// The same where the engine may have said more.
+/// The error for a ledger rejection, refined by the engine's detail code if there is one.
 pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -> Problem {
     use {RefusalDetail as D, StatusCode as S};
     let (status, code, text) = match detail {
@@ -120,7 +120,7 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
     Problem::new(status, code, text)
 }
 
-/// The error for a refused operation, with the field at fault.
+/// The error for a rejected operation, with the field at fault.
 pub(super) fn refused(
     state: &ExchangeState,
     operation: &Operation<'_>,
@@ -141,7 +141,7 @@ pub(super) fn refused(
             let text = "this transfer was reversed before, by a request with other fields";
             return Problem::new(StatusCode::CONFLICT, Code::AlreadyReversed, text);
         }
-        // The request has none of the fields below.
+        // Blame no field: a reversal request has none of those named below.
         let text = format!("the money cannot be moved back: {}", problem.detail);
         return problem.saying(text);
     }
@@ -188,7 +188,7 @@ fn change_refused(problem: Problem, reason: RejectReason, detail: Option<Refusal
     problem.saying(text).of("account")
 }
 
-/// Where the account is that pays, or that is changed.
+/// The cluster to which the operation's debit account, or the account that it changes, has moved.
 fn cluster_of_account(state: &ExchangeState, operation: &Operation<'_>, leg: u8) -> Option<String> {
     let account = match operation.action {
         Action::Transfer(terms) => terms.debit,
@@ -201,25 +201,25 @@ fn cluster_of_account(state: &ExchangeState, operation: &Operation<'_>, leg: u8)
     state.wallet.accounts.moved_to(state.wallet.find(&state.ledger, account)?)
 }
 
-/// The request needs a ledger batch.
+/// The error for a request that needs ledger batches, before rules version 6 is active.
 pub(super) fn needs_rules_6() -> Problem {
     let detail = "groups, reversals, metadata, value dates, changes of accounts, and legs that are more than 6, above 2^63 units or have a code or reference need rules 6: an operator activates them with `lockstep rules 6`";
     Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail)
 }
 
-/// The key may not change the status and limits of accounts.
+/// The error for an API key that may not change the status or limits of accounts.
 pub(super) fn not_a_manager() -> Problem {
     let detail = "this key may not change the status or limits of accounts: that needs the scope manage, or `manage_accounts = true` in the web node's key file";
     Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, detail)
 }
 
-/// Another request with this id has no answer yet.
+/// The error for an id whose first request is still in progress.
 pub(super) fn in_progress() -> Problem {
     idempotency::in_progress()
         .saying("a request with this transaction_id is in progress: wait for its answer")
 }
 
-/// The account that pays is in another cluster now.
+/// The error for an account that has moved to another cluster.
 pub(super) fn moved(cluster: Option<&str>) -> Problem {
     let detail = match cluster {
         Some(cluster) => format!("the account is in the cluster {cluster} now: send the request there"),
@@ -228,27 +228,29 @@ pub(super) fn moved(cluster: Option<&str>) -> Problem {
     Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::AccountMoved, detail)
 }
 
-/// The hold was posted, voided or expired, or never was.
+/// The error for a hold that was posted, voided or expired, or never existed.
 pub(super) fn unknown_hold() -> Problem {
     let detail =
         "this hold is no longer open: GET /v1/wallet/transfers/{transaction_id} says what became of it";
     Problem::new(StatusCode::CONFLICT, Code::HoldFinished, detail)
 }
 
-/// A request that was refused since there was no hold for it to end: also one that was cancelled before it came.
+/// The error for an id that was rejected with `UnknownHold`. Either the request named a hold that was not
+/// open, or the id was cancelled before the request arrived.
 pub(super) fn cancelled() -> Problem {
     let detail = "it was cancelled before it could be executed, or named a hold that was not open";
     Problem::new(StatusCode::CONFLICT, Code::HoldFinished, detail)
 }
 
-/// A post or void that has used its id before there was such a hold.
+/// The error for a post or void that arrived before its hold, and so consumed its id.
 pub(super) fn overtook_its_hold() -> Problem {
     let detail =
         "this request came before its hold, and was rejected permanently: send it with a new transaction_id";
     unknown_transfer().saying(detail)
 }
 
-/// Why another cluster has rejected a credit. A void has room for the reason only, but a credit can meet few details.
+/// The error for a credit that the destination cluster rejected. A void carries only the reason, but a credit
+/// can fail in so few ways that the detail can be inferred.
 pub(super) fn of_other_cluster(reason: RejectReason) -> Problem {
     match reason {
         RejectReason::OutOfRange => with_detail(reason, Some(RefusalDetail::UpperBound)),
@@ -260,33 +262,33 @@ pub(super) fn of_other_cluster(reason: RejectReason) -> Problem {
     }
 }
 
-/// A repair has returned the money of a cross-cluster transfer.
+/// The error for a cross-cluster transfer whose money a repair has returned to the payer.
 pub(super) fn returned() -> Problem {
     let detail = "the other cluster has lost the credit, and rejected it when it was sent again: the money was returned";
     Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail)
 }
 
-/// No money with this id is on its way to another cluster.
+/// The error for a `credit_id` that matches no cross-cluster transfer in flight.
 pub(super) fn not_on_its_way() -> Problem {
     let detail = "no money with this credit_id is in flight through an account of this key's owner: it was posted or voided, or never sent";
     Problem::new(StatusCode::CONFLICT, Code::HoldFinished, detail)
 }
 
-/// No money can be sent to this cluster.
+/// The error for a destination cluster that cannot receive transfers.
 pub(super) fn unknown_cluster() -> Problem {
     let detail =
         "no money can be sent to this cluster at the moment: check its spelling, or ask the exchange";
     Problem::rule("to_cluster", Code::UnknownCluster, detail)
 }
 
-/// The reason behind the code of an error.
+/// Maps an API error code back to the first reject reason that produces it.
 pub(super) fn reason_of(code: &str) -> Option<RejectReason> {
     let reasons = (1..=u8::MAX).filter_map(|number| RejectReason::try_read_from_bytes(&[number]).ok());
     let text = |code| serde_json::to_value(code).ok();
     reasons.into_iter().find(|reason| text(of(*reason).code).is_some_and(|text| text == code))
 }
 
-/// The id was used for another request.
+/// The error for a `transaction_id` that was already used for a different request.
 pub(super) fn reused() -> Problem {
     let detail = "this transaction_id was used before, for another request: give each request its own";
     Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::TransactionIdReused, detail).of("transaction_id")

@@ -1,4 +1,4 @@
-//! Reads of the ledger: accounts, their past, postings and transfers.
+//! The ledger's read endpoints: accounts, past balances, postings and transfers.
 
 use super::answers::{
     Holds, PostingView, Postings, TransferView, WalletAccount, WalletAccounts, entry_views, posting_views,
@@ -23,7 +23,7 @@ use std::io;
 use std::sync::Arc;
 use wire::{AccountId, Nanos, Outbound};
 
-/// Reads the history in another thread, since it may take long and this one serves all keys.
+/// Runs a history read on a blocking thread. It may be slow, and the calling thread serves all keys.
 async fn read_files<T: Send + 'static>(
     read: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, Problem> {
@@ -31,7 +31,7 @@ async fn read_files<T: Send + 'static>(
     found.map_err(|error| history_unavailable(&error))
 }
 
-/// A past moment: after a position of the log, or at the end of a millisecond.
+/// A point in the past: just after a log position, or at the end of a millisecond.
 #[derive(Clone, Copy, Debug)]
 struct Moment {
     seq: Option<Outbound>,
@@ -39,14 +39,14 @@ struct Moment {
 }
 
 impl Moment {
-    /// `None` for the present.
+    /// Reads the parameters `at` and `seq`. `None` means that the client wants the current balances.
     fn read(fields: &mut Fields) -> Result<Option<Self>, Problem> {
         let end = fields.time("at")?.map(|at| at.saturating_add(Nanos::MILLI));
         let seq = requests::position(fields, "seq")?.map(Outbound);
         Ok((end.is_some() || seq.is_some()).then_some(Self { seq, end }))
     }
 
-    /// Waits until the balances of this moment are final.
+    /// Waits until the state has reached this moment, so that its balances are final.
     async fn wait(self, app: &App, trader: Trader) -> Result<(), Problem> {
         match (self.seq, self.end) {
             (Some(_), Some(end)) if app.state().history.time >= end => Ok(()),
@@ -55,7 +55,7 @@ impl Moment {
         }
     }
 
-    /// The accounts with their balances of this moment.
+    /// The accounts with their balances as of this moment.
     async fn accounts(
         self,
         app: &App,
@@ -136,8 +136,10 @@ pub(in crate::api) async fn accounts(
     Ok(stamped(json(&WalletAccounts { accounts, next: next.map(|next| next.to_string()) }), position))
 }
 
-/// The newest accounts before a cursor whose names have a prefix, and the next cursor. Names have no index: a million take some
-/// milliseconds, and an index would add a third to the memory of every account.
+/// The newest accounts before a cursor whose names start with `prefix`, and the next cursor.
+///
+/// This is a linear scan. A million names take a few milliseconds, whereas an index would add a third to the
+/// memory of every account.
 async fn find_accounts(
     app: &App,
     trader: Trader,
@@ -167,7 +169,8 @@ async fn find_accounts(
                 return (page, None);
             }
         }
-        // A name is compared in a fraction of the time in which a record is read.
+        // Charge an eighth of a record per name, since comparing a name is much cheaper than reading a
+        // record.
         charge_search(app, trader, AT_ONCE as u64 / 8);
         tokio::task::yield_now().await;
     }
@@ -221,7 +224,7 @@ pub(in crate::api) async fn account(
     Ok(stamped(json(&accounts.first()), position))
 }
 
-/// The past of an account of the ledger.
+/// The posting history of a client-opened account. Fails for a configured account.
 fn past_of(state: &ExchangeState, account: AccountId) -> Result<AccountPast, Problem> {
     let owner = state.wallet.accounts.owner_of(account).ok_or_else(|| {
         let detail = "this account can trade: GET /v1/movement has every change of its money";
@@ -385,13 +388,14 @@ pub(in crate::api) async fn transfer(
     Path(asked): Path<String>,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
-    // Other parameters are ignored, as they were before there were any.
+    // Unknown parameters are ignored here for backward compatibility.
     let freshness = Freshness::read(&mut Fields::of_query(query.as_deref())?)?;
     freshness.wait(&app, trader).await?;
     let id = requests::id("transaction_id", &asked).map_err(|_| problems::unknown_transfer())?;
     let owner = owner_of(&app.state(), trader);
     let (mut known, mut position) = find_with_position(&app, owner, id)?;
-    // A client takes "unknown" for "not executed", but another node may have answered the request just now.
+    // Catch up before reporting an unknown id. The client will conclude that the request was not executed,
+    // but another node may have just acknowledged it.
     if known.is_none() && !freshness.is_consistent() && app.state().has_rules_6() {
         catch_up(&app, trader).await?;
         (known, position) = find_with_position(&app, owner, id)?;

@@ -1,4 +1,8 @@
-//! A request that comes again: whether it equals the first one with its id, and what that one's answer was.
+//! Handles retried ledger requests using this node's postings.
+//!
+//! A retry must get the original response, but the engine's report for it has no balances, so the response is
+//! rebuilt here. If the engine has evicted the id and reports only that it is a duplicate, this module also
+//! decides whether the retry matches the original request.
 
 use super::lookup::KnownTransfer;
 use crate::app::App;
@@ -11,7 +15,8 @@ use wire::terms::{AmountRule, HoldAction, TransferMode};
 use wire::{AttachmentKind, Money, Nanos};
 use zerocopy::TryFromBytes;
 
-/// Whether an operation with this fingerprint is the request that has used its id. `known` is what the complete history has of that one.
+/// Whether an operation is a retry of the request that first used its id. `known` is the result of looking up
+/// that request in the complete history.
 pub(super) fn is_same(
     state: &ExchangeState,
     operation: &Operation<'_>,
@@ -21,20 +26,21 @@ pub(super) fn is_same(
     if let Some((stored, present)) = known.and_then(KnownTransfer::fingerprint).zip(fingerprint) {
         return stored == present;
     }
-    // Requests before rules 6 had neither chains nor these attachments.
+    // Without a fingerprint, the original predates rules version 6. It cannot have been linked or have had
+    // these attachments.
     let compared = [AttachmentKind::Metadata, AttachmentKind::ValueDate, AttachmentKind::Reverses];
     if operation.is_linked || compared.iter().any(|kind| operation.attachments.get(*kind).is_some()) {
         return false;
     }
     match (known, operation.action) {
         (Some(known), _) => could_have_caused(state, operation, &known.postings),
-        // An opening left no posting.
+        // Before rules version 6, opening an account left no posting, so check that the account exists.
         (None, Action::Open(open)) => state.wallet.find(&state.ledger, open.name).is_some(),
         (None, _) => false,
     }
 }
 
-/// Compares an operation with postings that have no fingerprint, in all that they show.
+/// Compares an operation field by field with postings that have no fingerprint.
 fn could_have_caused(state: &ExchangeState, operation: &Operation<'_>, postings: &[Posting]) -> bool {
     let Some(first) = postings.first() else { return false };
     let paid = Money(-{ first.amount }.0);
@@ -43,7 +49,8 @@ fn could_have_caused(state: &ExchangeState, operation: &Operation<'_>, postings:
         (first.currency, first.code, first.reference) == (currency, code, reference)
     };
     match operation.action {
-        // Only the reason was kept. The answer is a refusal either way.
+        // A rejection records only its reason, so there is nothing to compare. The retry is rejected either
+        // way.
         _ if first.kind == PostingKind::Refused => true,
         Action::Transfer(terms) => {
             let timeout = Nanos(u64::from(terms.timeout) * Nanos::SECOND.0);
@@ -85,19 +92,20 @@ fn could_have_caused(state: &ExchangeState, operation: &Operation<'_>, postings:
     }
 }
 
-/// Whether a transfer would have moved `paid`, and left `available`.
+/// Whether a transfer with these terms could have moved `paid` and left the balance `available`.
 fn is_amount(terms: &batch::Transfer, paid: Money, available: Money) -> bool {
     let asked = terms.amount;
     match terms.rule {
         AmountRule::Exact => paid == asked,
-        // It moves less only if that empties the account, and never takes it below zero.
+        // Such a transfer never overdraws the account, and moves less than requested only if it empties the
+        // account.
         AmountRule::UpToAvailable => {
             paid == asked && available >= Money(0) || paid < asked && available == Money(0)
         }
     }
 }
 
-/// Makes a report say what the postings of the first request say.
+/// Overwrites a retry's report with the original request's outcome, amount and balances.
 pub(super) fn fill(app: &App, known: &KnownTransfer, report: &mut LedgerReport) {
     let postings = &known.postings;
     let Some((first, last)) = postings.first().zip(postings.last()) else { return };

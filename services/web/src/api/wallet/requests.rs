@@ -1,4 +1,7 @@
-//! Reads requests to the ledger. The fields are read one by one, so that each refusal names its own. `schemas` describes them.
+//! Parses ledger write requests. `schemas` has their OpenAPI description.
+//!
+//! Fields are read one by one, so that every error names its field. Amounts are parsed exactly and never
+//! rounded. Equal requests produce equal bytes, because the engine recognises a retry by its hash.
 
 use super::{clusters, problems};
 use crate::api::fields::{Fields, whole};
@@ -37,7 +40,7 @@ pub(super) enum Kind {
     PostSent,
 }
 
-/// The kinds by the names that they have in groups and bulks.
+/// The request kinds by their field names in groups and batches.
 pub(super) const KINDS: [(&str, Kind); 11] = [
     ("open", Kind::Open),
     ("transfer", Kind::Transfer),
@@ -52,7 +55,7 @@ pub(super) const KINDS: [(&str, Kind); 11] = [
     ("post_sent", Kind::PostSent),
 ];
 
-/// A request as it was read.
+/// A parsed ledger request. Posts, voids and reversals may need a lookup before they become operations.
 pub(super) enum Request {
     Ready(OwnedOperation),
     EndHold(HoldEnd),
@@ -60,7 +63,7 @@ pub(super) enum Request {
 }
 
 impl Request {
-    /// The string of [`Self::shown_id`].
+    /// The full string of [`Self::shown_id`].
     pub(super) fn shown_string(&self) -> SmolStr {
         let attached = match self {
             Self::Ready(operation) => operation.get().attachments,
@@ -69,7 +72,7 @@ impl Request {
         SmolStr::new(&*attached.string_of(self.shown_id()))
     }
 
-    /// The id in its answer.
+    /// The id that the response reports for this request.
     pub(super) fn shown_id(&self) -> ClOrdId {
         match self {
             Self::Ready(operation) => operation.id(),
@@ -83,16 +86,17 @@ impl Request {
 /// A post or void.
 pub(super) struct HoldEnd {
     pub(super) id: ClOrdId,
-    /// The client has named it, so another request that has ended the hold in the same way does not count as this one.
+    /// Whether the client chose `id`. If so, another request that resolved the hold in the same way does not
+    /// count as an earlier attempt of this one.
     pub(super) has_own_id: bool,
     pub(super) hold: ClOrdId,
     pub(super) action: HoldAction,
-    /// Its decimals are those of the hold's currency.
+    /// The amount to post. It stays unparsed until the hold's currency, and so its decimals, are known.
     pub(super) amount: Option<String>,
     pub(super) strings: AttachmentBuffer,
 }
 
-/// A reversal. Without a code or reference it has that of the original.
+/// A request to reverse a transfer. The code and reference default to those of the original.
 pub(super) struct Reversal {
     pub(super) original: ClOrdId,
     pub(super) code: Option<u16>,
@@ -134,17 +138,18 @@ impl Details {
     }
 }
 
-/// A request of which only the kind and the client's id are read.
+/// A partly parsed request: only its kind and the client's id have been read.
 pub(super) struct Unread {
     pub(super) kind: Kind,
     pub(super) id: Option<ClOrdId>,
     fields: Fields,
-    /// The ids and names in it that 20 bytes cannot hold.
+    /// The full strings of the request's ids and account names that do not fit in 20 bytes.
     strings: AttachmentBuffer,
 }
 
 impl Unread {
-    /// Reads the id from `transaction_id`, or from the header Idempotency-Key without that.
+    /// Reads the request's id from `transaction_id` or the Idempotency-Key header. If both are given, they
+    /// must match.
     pub(super) fn new(kind: Kind, headers: &HeaderMap, mut fields: Fields) -> Result<Self, Problem> {
         let mut strings = AttachmentBuffer::default();
         let key = IdempotencyKey::of_header(headers).ok().flatten();
@@ -153,7 +158,7 @@ impl Unread {
             strings.add_string(string.as_bytes());
         }
         let (own, header) = match kind {
-            // Their ids follow from the request that they refer to.
+            // These ids are derived from the earlier request that is being reversed or posted.
             Kind::Reverse | Kind::PostSent => (None, None),
             // Without `hold_id`, `transaction_id` names the hold.
             Kind::Post | Kind::Void if !fields.has("hold_id") => (None, None),
@@ -173,7 +178,8 @@ impl Unread {
         Ok(Self { kind, id: own.or(header), fields, strings })
     }
 
-    /// An item of a list, which has one field with the name of its kind.
+    /// Starts parsing an item of a batch or group: an object with a single field, named after the request's
+    /// kind.
     pub(super) fn of_item(
         list: &'static str,
         kinds: &[(&'static str, Kind)],
@@ -192,7 +198,8 @@ impl Unread {
         Self::new(kind, &HeaderMap::new(), fields)
     }
 
-    /// Reads the other fields. A request that needs no id of the client and has none gets `spare`.
+    /// Parses the remaining fields. `spare` becomes the id if the client gave none and this kind does not
+    /// require one.
     pub(super) fn read(mut self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
         let (own, strings) = (self.id, std::mem::take(&mut self.strings));
         let needs_strings = |request: &Request| match request {
@@ -254,7 +261,7 @@ impl Unread {
     }
 }
 
-/// An id in an address or a field.
+/// Parses a request id from a URL path or a field.
 pub(super) fn id(name: &'static str, text: &str) -> Result<ClOrdId, Problem> {
     ClOrdId::key_of(text.as_bytes()).map_err(|_| Problem::of_id(name, text))
 }
@@ -287,7 +294,7 @@ fn currency(state: &ExchangeState, fields: &mut Fields) -> Result<Currency, Prob
     Ok(Currency { id, code: known.code, decimals: known.decimals })
 }
 
-/// An amount other than zero.
+/// Parses a non-zero amount.
 pub(super) fn amount(text: &str, currency: Currency, is_signed: bool) -> Result<Money, Problem> {
     match money("amount", text, currency, is_signed)? {
         Money(0) => Err(Problem::rule("amount", Code::InvalidField, "amount must not be zero")),
@@ -295,7 +302,7 @@ pub(super) fn amount(text: &str, currency: Currency, is_signed: bool) -> Result<
     }
 }
 
-/// Money with the decimals of its currency. Surplus digits are refused, never rounded.
+/// Parses an amount into the currency's minor units. Excess decimals are rejected, never rounded.
 fn money(name: &'static str, text: &str, currency: Currency, is_signed: bool) -> Result<Money, Problem> {
     let Currency { code, decimals, .. } = currency;
     let digits = if is_signed { text.strip_prefix('-').unwrap_or(text) } else { text };
@@ -332,11 +339,11 @@ pub(super) fn code(fields: &mut Fields) -> Result<Option<u16>, Problem> {
     Ok(fields.number("code", 0..=u64::from(u16::MAX))?.and_then(|code| u16::try_from(code).ok()))
 }
 
-/// The caller's own name for a transfer.
+/// A client-defined reference for a transfer: a UUID or free text.
 #[derive(Clone, Default)]
 pub(super) struct Reference {
     pub(super) bytes: [u8; 16],
-    /// Empty for a UUID, whose bytes these are.
+    /// The text whose hash is in `bytes`. Empty for a UUID, which `bytes` holds directly.
     pub(super) text: String,
 }
 
@@ -354,7 +361,7 @@ pub(super) fn reference(fields: &mut Fields) -> Result<Option<Reference>, Proble
     Ok(Some(Reference { bytes: batch::reference_of(&text), text }))
 }
 
-/// Reads a transfer between two accounts, of which the second may be in another cluster.
+/// Parses a transfer between two accounts. The credit account may be in another cluster.
 fn balance_transfer(
     state: &ExchangeState,
     id: ClOrdId,
@@ -449,7 +456,7 @@ fn hold_end(
     let name = if fields.has("hold_id") { "hold_id" } else { TRANSACTION_ID };
     let hold = earlier_id(&mut fields, name);
     let amount = if action == HoldAction::Post { fields.text("amount")? } else { None };
-    // The other one of the two may be null.
+    // Consume the unused id field, which may be present as null, so that it is not reported as unknown.
     fields.text("hold_id").and(fields.text(TRANSACTION_ID))?;
     fields.finish()?;
     Ok(Request::EndHold(HoldEnd {
@@ -492,7 +499,7 @@ fn limits(state: &ExchangeState, id: ClOrdId, fields: &mut Fields) -> Result<Own
     Ok(OwnedOperation::new(&batch::SetBounds { id, account, currency: currency.id, lowest, highest }))
 }
 
-/// The position in the log in a field.
+/// Reads an optional field that holds a log position.
 pub(super) fn position(fields: &mut Fields, name: &'static str) -> Result<Option<u64>, Problem> {
     let wrong = || Problem::field(name, format!("{name} must be the `seq` of an answer, in digits"));
     fields.text(name)?.map(|digits| whole(&digits).ok_or_else(wrong)).transpose()

@@ -1,4 +1,5 @@
-//! The endpoints that change the ledger with one request.
+//! The endpoints that each execute one ledger write. They run as a batch of one through `writes`, so a
+//! request is validated and deduplicated in the same way alone as in a batch.
 
 use super::executed::{Executed, OpenedAccount};
 use super::problems;
@@ -27,12 +28,12 @@ async fn execute(
     writes::execute_one(app, trader, Write::Single(request)).await
 }
 
-/// The fields of a body that may be left out.
+/// Parses an optional body. An empty body or `null` has no fields.
 fn optional_body(body: &[u8]) -> Result<Fields, Problem> {
     if matches!(body.trim_ascii(), b"" | b"null") { Fields::of_query(None) } else { Fields::of_body(body) }
 }
 
-/// The fields of a body, and the account of the path.
+/// Parses a body and adds the account from the URL path as a field.
 fn with_account(body: &[u8], account: String) -> Result<Fields, Problem> {
     let unknown = |_| problems::of(RejectReason::UnknownAccount).of("account");
     requests::account("account", &account).map_err(unknown)?;
@@ -48,7 +49,8 @@ async fn end_hold(
     hold: String,
     body: &[u8],
 ) -> Result<Answer, Problem> {
-    // A hold ends once even without an id, so a key that cannot be one is no error: clients send that of the hold, too.
+    // Ignore an Idempotency-Key that is invalid or equals the hold's id, which some clients send. This is
+    // safe, because a hold can be resolved only once anyway.
     let key = requests::header_id(headers)
         .ok()
         .flatten()

@@ -1,4 +1,9 @@
-//! Sends operations to the exchange, and turns their reports into results.
+//! Sends ledger operations to the exchange and interprets the reports.
+//!
+//! Operations travel in batches over the binary protocol, or as single FIX messages before rules version 6. A
+//! successful transfer's response normally needs only its report, so it does not wait for this node's state.
+//! For retries, account openings and some rejections, `Checker` waits for the events and completes the report
+//! from the state.
 
 use super::lookup::{Repetitions, find_transfer};
 use super::{problems, repeats};
@@ -19,16 +24,18 @@ use wire::batch::{Action, RefusalDetail};
 use wire::event::RejectReason;
 use wire::{CurrencyId, Nanos};
 
-/// What becomes of the operations behind one that is turned away for the moment.
+/// What happens to the operations that follow one with a retryable rejection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Order {
-    /// They are executed.
+    /// The later operations are executed regardless.
     Independent,
-    /// They are turned away too, from rules 7 on.
+    /// The later operations are rejected as retryable too, which preserves their order. Since rules
+    /// version 7.
     Kept,
 }
 
-/// Sends operations in their order, and returns the report of each. A refusal by the engine is a report.
+/// Sends operations in order and returns a report for each. An engine rejection is an `Ok` report; `Err`
+/// means that there is no report.
 pub(super) async fn submit(
     app: &App,
     trader: Trader,
@@ -59,7 +66,7 @@ pub(super) async fn submit(
     outcomes.into_iter().map(|outcome| report_of(app, outcome)).collect()
 }
 
-/// The same under rules 3 to 5, which have no batches.
+/// Sends operations as individual FIX messages, for rules versions 3 to 5, which have no batches.
 async fn submit_as_messages(
     app: &App,
     (router, handle): (&OrderRouter, &FixHandle),
@@ -82,7 +89,8 @@ async fn submit_as_messages(
         let state = app.state();
         let is_answer = matches!(report.result, LedgerResult::Rejected { .. })
             || request.was_executed_as(&report, |name| state.wallet.find(&state.ledger, name));
-        // Otherwise the report is that of an earlier request, whose client did not wait for it.
+        // A mismatch means that the report belongs to an earlier request with the same id, whose client
+        // stopped waiting.
         if is_answer { Ok(report) } else { Err(problems::reused()) }
     };
     requests.into_iter().map(result).collect()
@@ -98,7 +106,7 @@ fn named_currency(operation: &OwnedOperation) -> Option<CurrencyId> {
     }
 }
 
-/// The currency of an operation's amounts, as far as it is known here.
+/// The currency of an operation's amounts, if this node can determine it.
 fn currency_of(app: &App, trader: Trader, operation: &OwnedOperation) -> Option<Currency> {
     let id = match operation.get().action {
         Action::Resolve(body) => super::prepare::find_hold(app, trader, body.hold).ok()?.0.currency,
@@ -107,12 +115,11 @@ fn currency_of(app: &App, trader: Trader, operation: &OwnedOperation) -> Option<
     currency(&app.state(), id)
 }
 
-/// The currency with this number.
 pub(super) fn currency(state: &ExchangeState, id: CurrencyId) -> Option<Currency> {
     state.ledger.currency(id).map(|known| Currency { id, code: known.code, decimals: known.decimals })
 }
 
-/// The exchange's report, or why there is none.
+/// Extracts the engine's report from an outcome, or converts the failure into an HTTP error.
 fn report_of(app: &App, outcome: Result<LedgerOutcome, RequestError>) -> Result<LedgerReport, Problem> {
     let outcome = outcome.map_err(|error| match error {
         RequestError::Duplicate => problems::in_progress(),
@@ -149,7 +156,7 @@ pub(in crate::api) async fn send(
         .expect("one result for each operation")
 }
 
-/// Executes one operation. A refusal is an error.
+/// Executes one operation, and turns a rejection into an error.
 pub(super) async fn execute(
     app: &App,
     trader: Trader,
@@ -158,7 +165,8 @@ pub(super) async fn execute(
     check(app, trader, operation, send(app, trader, operation).await?).await
 }
 
-/// Passes on the report of an operation that is not linked, if it was executed.
+/// Returns the completed report of a standalone operation if it was executed, or else its rejection as an
+/// error.
 pub(in crate::api) async fn check(
     app: &App,
     trader: Trader,
@@ -170,9 +178,9 @@ pub(in crate::api) async fn check(
     Ok(report)
 }
 
-/// Why a chain was not executed.
+/// Why a chain of linked operations was not executed.
 pub(super) struct Fault {
-    /// The place of the operation at fault, from 0, if it is one of them.
+    /// The 0-based index of the operation at fault, if one can be identified.
     pub(super) place: Option<usize>,
     pub(super) problem: Problem,
 }
@@ -183,17 +191,17 @@ impl From<Problem> for Fault {
     }
 }
 
-/// Completes reports from this node's state.
+/// Completes reports with data from this node's state, such as the original outcome of a retried request.
 pub(super) struct Checker<'a> {
     pub(super) app: &'a App,
     pub(super) trader: Trader,
-    /// The state has the events of the reports.
+    /// Whether the state is known to include the reports' events.
     has_events: bool,
     repetitions: OnceCell<Repetitions>,
 }
 
 impl<'a> Checker<'a> {
-    /// Waits once for the events of these reports, if any answer needs them.
+    /// Creates a checker. If any of these reports needs the state, first waits for their events.
     pub(super) async fn after<'r>(
         app: &'a App,
         trader: Trader,
@@ -207,7 +215,8 @@ impl<'a> Checker<'a> {
         Self { app, trader, has_events, repetitions: OnceCell::new() }
     }
 
-    /// Fails unless the state has every request up to the reported ones. Before that, a missing one proves nothing.
+    /// Fails unless the state has caught up with the reports. Until then, a failed lookup does not prove that
+    /// a request was never made.
     pub(super) fn require_events(&self) -> Result<(), Problem> {
         if self.has_events {
             return Ok(());
@@ -216,7 +225,8 @@ impl<'a> Checker<'a> {
         Err(Problem::not_current(&self.app.progress, self.app.clock.now(), then))
     }
 
-    /// Completes the reports of a chain. Fails unless it was executed, now or before.
+    /// Completes the reports of a chain of linked operations. Fails unless this attempt or an earlier one
+    /// executed the chain.
     pub(super) fn check(&self, chain: &[OwnedOperation], reports: &mut [LedgerReport]) -> Result<(), Fault> {
         for (operation, report) in chain.iter().zip(&mut *reports) {
             self.recall(operation, report)?;
@@ -231,10 +241,12 @@ impl<'a> Checker<'a> {
         Err(Fault { place: (detail != Some(RefusalDetail::LinkedFailed)).then_some(place), problem })
     }
 
-    /// Replaces the report of a used id by what the postings say of its first use.
+    /// If the operation's id was already used, replaces the report with the original outcome from the
+    /// postings.
     fn recall(&self, operation: &OwnedOperation, report: &mut LedgerReport) -> Result<(), Problem> {
         match report.result {
-            // The engine has compared the requests, so the outcome is right also when the postings were removed.
+            // The engine has confirmed that this is a retry, so the outcome is correct even if retention has
+            // removed the postings.
             LedgerResult::Repeated => {
                 let currency = named_currency(operation).and_then(|id| currency(&self.app.state(), id));
                 report.currency = currency.map(|currency| currency.code);
@@ -243,12 +255,14 @@ impl<'a> Checker<'a> {
                     repeats::fill(self.app, &known, report);
                 }
             }
-            // The engine has forgotten what it did with the id, and no gateway can tell it: before rules 7, or for ids from before then.
+            // The engine has evicted the id's outcome and no gateway can supply it, so compare the requests
+            // here. This happens only for ids first used before rules version 7.
             LedgerResult::Rejected { reason: RejectReason::DuplicateClOrdId, .. } => {
                 self.require_events()?;
                 let known = find_transfer(self.app, self.trader, operation.id())?;
                 if known.is_none() && report.detail == Some(RefusalDetail::LinkedFailed) {
-                    // The used id is that of another operation of the chain.
+                    // The duplicate id belongs to another operation of the chain, so leave this report as it
+                    // is.
                 } else if !repeats::is_same(
                     &self.app.state(),
                     &operation.get(),
@@ -269,7 +283,7 @@ impl<'a> Checker<'a> {
     }
 }
 
-/// Whether the answer needs more than the report.
+/// Whether building the response needs this node's state in addition to the report.
 fn reads_state(state: &ExchangeState, operation: &OwnedOperation, report: &LedgerReport) -> bool {
     use RejectReason::{AccountMoved, AlreadyDefined, DuplicateClOrdId, UnknownHold};
     match report.result {

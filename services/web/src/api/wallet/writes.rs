@@ -1,4 +1,9 @@
-//! Executes the requests of one HTTP request in their order, and answers each.
+//! Executes the ledger writes of one HTTP request in order, and builds a response for each.
+//!
+//! Writes are queued and sent together, so that a batch does not need a round trip per write. The queue is
+//! flushed early if a write reuses a queued id, or refers to a request that this node has not seen yet. After
+//! a retryable failure or an unknown outcome, no further writes are sent, because they may depend on the
+//! failed one.
 
 use super::answers::{TransferView, WalletAccount};
 use super::executed::{Executed, ExecutedGroup, OpenedAccount};
@@ -23,10 +28,11 @@ use wire::batch::{Action, MAX_OPERATIONS_LEN};
 use wire::event::RejectReason;
 use wire::{AccountName, ClOrdId, Nanos};
 
-/// After this time no further requests are sent, so that the answer does not wait for one timeout after the other.
+/// A batch stops sending further writes after this long, so that its response does not wait for one timeout
+/// after another.
 const SEND_WITHIN: Nanos = Nanos(5 * Nanos::SECOND.0);
 
-/// What succeeds or fails as a whole.
+/// The unit of atomicity: a single request or a group.
 pub(super) enum Write {
     Single(Request),
     Group(Vec<Request>),
@@ -40,7 +46,7 @@ impl Write {
         }
     }
 
-    /// The error for a fault in it.
+    /// Converts a fault into an error. For a group, the error names the operation at fault.
     fn problem(&self, fault: Fault) -> Problem {
         match (self, fault.place) {
             (Self::Group(_), Some(place)) => fault.problem.in_operation(place + 1),
@@ -49,7 +55,7 @@ impl Write {
     }
 }
 
-/// The answer to a write that was executed, now or before.
+/// The response to a write that this attempt or an earlier one has executed.
 pub(in crate::api) enum Answer {
     Opened(OpenedAccount),
     Executed(Executed),
@@ -82,7 +88,7 @@ pub(super) async fn execute_one(app: &App, trader: Trader, write: Write) -> Resu
     execute_in_order(app, trader, &[Ok(write)]).await.pop().expect("one answer for each write")
 }
 
-/// Executes writes in their order. Those that could not be read keep their errors.
+/// Executes writes in order. An entry that failed to parse is skipped, and its error becomes its result.
 pub(super) async fn execute_in_order(
     app: &App,
     trader: Trader,
@@ -90,7 +96,7 @@ pub(super) async fn execute_in_order(
 ) -> Vec<Result<Answer, Problem>> {
     let answers = writes.iter().map(|write| write.as_ref().err().cloned().map(Err)).collect();
     let (queued, operations) = (Vec::with_capacity(writes.len()), Vec::with_capacity(writes.len()));
-    // Clients choose the ids, so the hash has a seed that they do not know.
+    // Clients choose the ids, so use a secret seed to resist hash flooding.
     let seed = FxSeededState::with_seed(app.state().wallet.transfers.seed() as usize);
     let ids = HashSet::with_capacity_and_hasher(writes.len(), seed);
     let mut run =
@@ -113,19 +119,20 @@ fn not_sent() -> Problem {
     Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::ExchangeUnreachable, detail).later(Nanos::SECOND)
 }
 
-/// Writes that are being executed.
+/// The progress of executing one HTTP request's writes.
 struct Run<'a> {
     app: &'a App,
     trader: Trader,
     answers: Vec<Option<Result<Answer, Problem>>>,
-    /// Those that are sent together, with their places, and the operations of their requests.
+    /// The writes for the next flush, each with its index in `answers`. `operations` holds their operations.
     queued: Vec<(usize, &'a Write)>,
     operations: Vec<OwnedOperation>,
-    /// Their ids.
+    /// The ids of the queued operations.
     ids: HashSet<ClOrdId, FxSeededState>,
-    /// The state has what other web nodes had acknowledged when the run began.
+    /// Whether the state is known to include all that other web nodes had acknowledged when this run began.
     has_caught_up: bool,
-    /// A write is to be sent again. Later ones may depend on it, so they are not sent.
+    /// Set once a write has failed in a way that the client must retry. Later writes may depend on it, so
+    /// they are not sent.
     is_stopped: bool,
 }
 
@@ -134,7 +141,7 @@ impl<'a> Run<'a> {
         let is_outdated = |chain: &Result<_, Fault>| {
             chain.as_ref().is_err_and(|fault| prepare::may_be_outdated(&fault.problem))
         };
-        // One id cannot be in flight twice, so its second request waits for the answer to the first.
+        // The same id cannot be in flight twice, so flush the first request before queueing the second.
         if write
             .requests()
             .iter()
@@ -144,7 +151,8 @@ impl<'a> Run<'a> {
         }
         let mut chain = self.chain(write);
         if is_outdated(&chain) {
-            // The request that it refers to may be earlier in this run, or from another web node.
+            // The referenced request may still be queued in this run, or may have gone through another web
+            // node. Flush, catch up and try again.
             self.flush().await;
             chain = self.catch_up().await.map_err(Fault::from).and_then(|()| self.chain(write));
         }
@@ -175,7 +183,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// The operations of a write, linked.
+    /// Builds a write's operations, linked into one atomic chain.
     fn chain(&self, write: &Write) -> Result<SmallVec<[OwnedOperation; 1]>, Fault> {
         let requests = write.requests();
         let mut chain = SmallVec::with_capacity(requests.len());
@@ -193,8 +201,8 @@ impl<'a> Run<'a> {
         Ok(chain)
     }
 
-    /// The answer to a post or void without an id of its own, if its hold is known to have ended. A hold ends once, so the request is
-    /// a repetition if it asks for the same.
+    /// The response to a post or void without its own id, if its hold is already resolved. A hold is resolved
+    /// only once, so the request counts as a retry if it asks for the same result.
     fn ended_before(&self, write: &Write, chain: &[OwnedOperation]) -> Option<Result<Answer, Problem>> {
         let (Write::Single(Request::EndHold(end)), [operation]) = (write, chain) else { return None };
         let Action::Resolve(asked) = operation.get().action else { return None };
@@ -213,7 +221,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// Sends the queued writes, and answers them.
+    /// Sends the queued writes and records their responses.
     async fn flush(&mut self) {
         let (queued, operations) = (std::mem::take(&mut self.queued), std::mem::take(&mut self.operations));
         self.ids.clear();
@@ -274,7 +282,7 @@ impl<'a> Run<'a> {
             (Action::Resolve(asked), Err(problem)) if problem.code == Code::HoldFinished => {
                 checker.require_events()?;
                 prepare::check_not_overtaken(self.app, self.trader, asked)?;
-                // This tells an unknown hold from one that has ended.
+                // Called for its error, which distinguishes an unknown hold from a resolved one.
                 prepare::same_end(self.app, self.trader, asked)?;
                 return self.ended_before(write, chain).unwrap_or(Err(problem));
             }
@@ -289,7 +297,8 @@ impl<'a> Run<'a> {
         Ok(Answer::Executed(executed))
     }
 
-    /// The account after the request to open it. That its owner has it already is no error.
+    /// The account to return for an open request. If the caller already owns an account of that name, that
+    /// counts as success.
     fn opened(
         &self,
         checker: &Checker<'_>,
@@ -313,7 +322,7 @@ impl<'a> Run<'a> {
         Err(refusal.unwrap_or_else(|| problems::of(RejectReason::AlreadyDefined).of("account")))
     }
 
-    /// What has become of money for another cluster, if its event is here.
+    /// The current status of an earlier cross-cluster transfer, if its event has reached this node.
     fn sent_before(&self, id: ClOrdId) -> Result<Option<TransferView>, Problem> {
         let known = find_transfer(self.app, self.trader, id)?;
         let state = self.app.state();

@@ -1,41 +1,42 @@
-//! The header Idempotency-Key, the same for orders, transfers and payments: how a key is read, and what the answer is if it
-//! was used before.
+//! The Idempotency-Key header. Orders, transfers and payments share this crate, so that they parse keys and
+//! respond to reused keys in the same way.
 //!
-//! | the key comes again | answer |
+//! | the key is sent again | response |
 //! |---|---|
-//! | with the same request | as the first time |
-//! | with another request | 422 |
+//! | with the same request | the same as the first time |
+//! | with a different request | 422 |
 //! | while the first request is in progress | 409 or 429, with `Retry-After` |
 //!
-//! Each service remembers its requests in its own way: the exchange in the log, payments in their database.
+//! This crate stores nothing. The exchange records used keys in the log, and the payment service in its
+//! database.
 
 #![forbid(unsafe_code)]
 
 /// The name of the header.
 pub const HEADER: &str = "Idempotency-Key";
 
-/// What differs between services.
+/// The service-specific parts of idempotency key handling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rules {
-    /// The longest key.
+    /// The maximum length of a key.
     pub longest: usize,
     /// The HTTP status while the first request with a key is in progress.
     pub in_progress: u16,
 }
 
-/// Why a request with a key is not carried out.
+/// Why a request was rejected because of its idempotency key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The header's value is no key.
+    /// The header's value is not a valid key.
     #[error("an Idempotency-Key has 1 to {longest} ASCII characters and no spaces; it may be quoted")]
     Malformed {
-        /// The longest key.
+        /// The maximum length of a key.
         longest: usize,
     },
     /// The key was used for another request.
     #[error("this Idempotency-Key was used before, for another request: give each request its own")]
     Reused,
-    /// The first request with the key has no answer yet.
+    /// The first request with this key has not completed yet.
     #[error("a request with this Idempotency-Key is in progress: repeat it in a second to get its answer")]
     InProgress {
         /// The HTTP status.
@@ -54,7 +55,7 @@ impl Refusal {
         }
     }
 
-    /// What is wrong, for programs.
+    /// The machine-readable error code.
     #[must_use]
     pub fn code(self) -> &'static str {
         match self {
@@ -64,7 +65,7 @@ impl Refusal {
         }
     }
 
-    /// Seconds after which the same request gets its answer.
+    /// The value for `Retry-After` in seconds, or `None` if retrying cannot help.
     #[must_use]
     pub fn retry_after(self) -> Option<u64> {
         matches!(self, Self::InProgress { .. }).then_some(1)
@@ -72,17 +73,17 @@ impl Refusal {
 }
 
 impl Rules {
-    /// Reads the header's value. A quoted key is the same as the key alone.
+    /// Parses the header's value. The quoted and unquoted forms of a key are equivalent.
     ///
     /// # Errors
-    /// It is no key.
+    /// The value is not a valid key.
     pub fn read(self, value: &[u8]) -> Result<String, Refusal> {
         let text = std::str::from_utf8(value).map_err(|_| self.malformed())?.trim();
         let key = unquote(text).unwrap_or_else(|| text.to_owned());
         if self.allow(&key) { Ok(key) } else { Err(self.malformed()) }
     }
 
-    /// Whether a text without quotes is a key.
+    /// Whether an already unquoted string is a valid key.
     #[must_use]
     pub fn allow(self, key: &str) -> bool {
         (1..=self.longest).contains(&key.len()) && key.bytes().all(|b| b.is_ascii_graphic())
@@ -92,17 +93,18 @@ impl Rules {
         Refusal::Malformed { longest: self.longest }
     }
 
-    /// The refusal while the first request is in progress.
+    /// The error for a retry that arrives while the first request is still in progress.
     #[must_use]
     pub fn in_progress(self) -> Refusal {
         Refusal::InProgress { status: self.in_progress }
     }
 }
 
-/// The earlier request with a key if it was the same one; `None` if this is the first.
+/// Checks a request against the `earlier` one with the same key. Returns the earlier request if this is a
+/// retry of it, or `None` if the key is unused.
 ///
 /// # Errors
-/// The key was used for another request.
+/// The key was used for a different request.
 pub fn repeated<T>(earlier: Option<T>, is_same: impl FnOnce(&T) -> bool) -> Result<Option<T>, Refusal> {
     match earlier {
         Some(earlier) if !is_same(&earlier) => Err(Refusal::Reused),
@@ -110,7 +112,7 @@ pub fn repeated<T>(earlier: Option<T>, is_same: impl FnOnce(&T) -> bool) -> Resu
     }
 }
 
-/// The text of a value in quotes, as structured fields have it (RFC 8941); `None` if it is no such value.
+/// Decodes a quoted structured-field string (RFC 8941). Returns `None` if the value is not one.
 fn unquote(value: &str) -> Option<String> {
     let quoted = value.strip_prefix('"')?.strip_suffix('"')?;
     let (mut key, mut characters) = (String::with_capacity(quoted.len()), quoted.chars());
@@ -141,7 +143,7 @@ mod tests {
         ] {
             assert_eq!(RULES.read(value.as_bytes()).as_deref(), Ok(key), "{value}");
         }
-        // No structured field: then the key itself has quotes.
+        // These are not valid RFC 8941 strings, so the quotes count as part of the key.
         for value in ["\"a", "\"", "\"a\"b\"", "\"a\\b\""] {
             assert_eq!(RULES.read(value.as_bytes()).as_deref(), Ok(value));
         }

@@ -13,16 +13,17 @@ use std::time::Duration;
 /// The limits of each request.
 #[derive(Clone, Copy, Debug)]
 pub struct ClientLimits {
-    /// The time for a connection.
+    /// The time limit for establishing a connection.
     pub connect_timeout: Duration,
-    /// The time for the whole response. After it, the outcome of the request is unknown.
+    /// The time limit for the whole request and response. After a timeout, the request's outcome is unknown.
     pub timeout: Duration,
-    /// The longest body of a response.
+    /// The maximum size of a response body.
     pub max_response_bytes: usize,
 }
 
 impl Default for ClientLimits {
-    /// Enough for a payment provider, whose list of a hundred checkout sessions has less than a megabyte.
+    /// The defaults suit a payment provider's API, where a list of a hundred checkout sessions is under a
+    /// megabyte.
     fn default() -> Self {
         Self {
             connect_timeout: Duration::from_secs(5),
@@ -37,7 +38,7 @@ impl Default for ClientLimits {
 pub struct Response {
     /// The status.
     pub status: u16,
-    /// The time to wait before another attempt.
+    /// The delay requested by the `Retry-After` header.
     pub retry_after: Option<Duration>,
     /// The body.
     pub body: Vec<u8>,
@@ -46,10 +47,10 @@ pub struct Response {
 /// Connects to `http` and `https` URLs.
 pub type Connector = HttpsConnector<HttpConnector>;
 
-/// A connector that trusts the certificates of this host.
+/// A connector that trusts this host's root certificates.
 ///
 /// # Errors
-/// They cannot be read.
+/// The root certificates cannot be read.
 pub fn connector(connect_timeout: Duration) -> std::io::Result<Connector> {
     with_tls(tcp_connector(connect_timeout))
 }
@@ -64,10 +65,10 @@ pub fn tcp_connector(connect_timeout: Duration) -> HttpConnector {
     plain
 }
 
-/// Adds TLS for `https` URLs, with the certificates of this host.
+/// Adds TLS for `https` URLs, trusting this host's root certificates.
 ///
 /// # Errors
-/// They cannot be read.
+/// The root certificates cannot be read.
 pub fn with_tls<C>(plain: C) -> std::io::Result<HttpsConnector<C>> {
     Ok(HttpsConnectorBuilder::new()
         .with_provider_and_native_roots(rustls::crypto::ring::default_provider())?
@@ -76,7 +77,7 @@ pub fn with_tls<C>(plain: C) -> std::io::Result<HttpsConnector<C>> {
         .wrap_connector(plain))
 }
 
-/// A client. Clones share its connections.
+/// An HTTP client. Clones share one connection pool.
 #[derive(Clone, Debug)]
 pub struct HttpClient {
     client: Client<Connector, Full<Bytes>>,
@@ -104,7 +105,7 @@ impl HttpClient {
     /// Sends a request.
     ///
     /// # Errors
-    /// There is no answer in time. The other side may have received the request all the same.
+    /// No complete response arrived within the limits. The server may still have received the request.
     pub async fn send(
         &self,
         method: &str,
@@ -151,7 +152,7 @@ impl HttpClient {
     }
 }
 
-/// The whole chain: the outer error says only that something failed.
+/// Formats an error with all its sources, because the outermost one says only that the request failed.
 fn describe(error: &(dyn std::error::Error + 'static)) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")

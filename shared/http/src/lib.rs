@@ -1,11 +1,11 @@
-//! The HTTP that `web`, `payments`, `coordinator` and `reporter` have in common.
+//! HTTP support shared by `web`, `payments`, `coordinator` and `reporter`.
 //!
 //! | module | what it does |
 //! |---|---|
-//! | [`client`] | sends requests, with or without TLS, with limits on time and size |
-//! | [`server`] | accepts connections, with or without TLS, with limits on their number and on a request's head |
+//! | [`client`] | sends requests, with or without TLS, within time and size limits |
+//! | [`server`] | accepts connections, with or without TLS, and limits their number and the header size |
 //! | [`problem`] | errors as `application/problem+json` (RFC 9457) |
-//! | [`webhooks`] | Standard Webhooks: the signed headers, and the URLs that may receive them |
+//! | [`webhooks`] | Standard Webhooks: signs requests and validates receivers' URLs |
 
 #![forbid(unsafe_code)]
 

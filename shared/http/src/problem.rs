@@ -1,4 +1,4 @@
-//! Errors for programs and people, as RFC 9457 has them.
+//! Error responses in the problem details format (RFC 9457).
 
 use axum::http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use axum::http::{HeaderValue, StatusCode};
@@ -12,11 +12,11 @@ pub(crate) const MEDIA_TYPE: &str = "application/problem+json";
 pub struct ProblemDetails<'a, C> {
     /// The HTTP status.
     pub status: u16,
-    /// What is wrong, for programs.
+    /// The machine-readable error code.
     pub code: C,
     /// What is wrong, and what to do about it.
     pub detail: &'a str,
-    /// The field, parameter or header that is wrong, if it is one.
+    /// The field, parameter or header at fault, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub field: Option<&'a str>,
     /// Seconds after which the same request may succeed.

@@ -1,5 +1,7 @@
-//! Errors of the HTTP layer itself. It refuses malformed requests and heads that are too long with a status and an
-//! empty body; the client gets the same description as for any other error.
+//! Adds a problem details body to hyper's own error responses.
+//!
+//! hyper rejects malformed requests and oversized headers with an empty body, before any handler runs. This
+//! wrapper rewrites those responses on the stream, so that clients see one error format throughout.
 
 use crate::problem::{MEDIA_TYPE, ProblemDetails};
 use crate::server::ServerLimits;
@@ -10,11 +12,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// A connection whose bare error responses get a body.
+/// A connection that adds a body to hyper's empty error responses.
 pub(crate) struct ProblemStream<S> {
     stream: S,
     limits: Arc<ServerLimits>,
-    /// The response that replaces a bare one, from `sent` on.
+    /// The rewritten response, of which the first `sent` bytes have been written.
     replacement: Vec<u8>,
     sent: usize,
 }
@@ -25,7 +27,8 @@ impl<S> ProblemStream<S> {
     }
 }
 
-/// The described response for a bare one; `None` for any other bytes. Responses of handlers have a body.
+/// Builds the replacement for one of hyper's empty error responses, or returns `None` for any other bytes.
+/// Handlers' errors never match, because they have a body.
 fn describe(response: &[u8], limits: &ServerLimits) -> Option<Vec<u8>> {
     let rest = response.strip_prefix(b"HTTP/1.1 4").filter(|rest| rest.ends_with(b"\r\n\r\n"))?;
     let is_bare = rest.windows(19).any(|part| part.eq_ignore_ascii_case(b"content-length: 0\r\n"));

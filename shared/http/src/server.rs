@@ -1,4 +1,5 @@
-//! Accepts connections, with or without TLS, and limits their number, the head of each request, and how long a client may stall.
+//! An HTTP/1 server with optional TLS. It limits the number of connections, the size of request headers and
+//! how long a client may stall, so that slow or abusive clients cannot tie up its resources.
 
 use crate::problem_stream::ProblemStream;
 use crate::upload::TimedBody;
@@ -26,27 +27,28 @@ use tokio_rustls::TlsAcceptor;
 
 /// The pause after a failed accept, for example when file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// The interval between two log lines about that.
+/// The minimum time between log messages about failed accepts.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// What a server accepts.
+/// A server's limits on connections and requests.
 #[derive(Clone, Debug)]
 pub struct ServerLimits {
-    /// Connections at the same time. Further ones wait in the kernel.
+    /// The most concurrent connections. Further ones wait in the kernel's accept queue.
     pub max_connections: usize,
-    /// Connections from one [network](Peer::network), among these. Further ones are closed.
+    /// The most concurrent connections from one [network](Peer::network). Further ones are closed.
     pub max_per_address: usize,
     /// Addresses whose connections are closed.
     pub blocked: Vec<IpAddr>,
-    /// Load balancers. They have no limit of connections, and name each request's client in `X-Forwarded-For`.
+    /// Trusted load balancers. They are exempt from `max_per_address`, and identify each request's client in
+    /// `X-Forwarded-For`.
     pub proxies: Proxies,
-    /// How long a client may send none of a body, or read none of a response.
+    /// How long a client may make no progress in sending a body or reading a response.
     pub stall_timeout: Duration,
-    /// The time for a TLS handshake, and for the head of a request.
+    /// The time limit for a TLS handshake, and for receiving a request's headers.
     pub head_timeout: Duration,
-    /// The size of a request's head: its URL and headers.
+    /// The maximum size of a request's URL and headers together.
     pub max_head_bytes: usize,
-    /// The number of its headers.
+    /// The maximum number of headers in a request.
     pub max_headers: usize,
 }
 
@@ -71,27 +73,28 @@ impl ConnectionCounts {
     }
 }
 
-/// A counted connection.
+/// A guard that decrements its address's connection count when dropped.
 #[derive(Debug)]
 struct CountedConnection {
     counts: Arc<ConnectionCounts>,
     address: IpAddr,
 }
 
-/// The client, among the extensions of each request. The connection is counted until the last clone is dropped, since a WebSocket
-/// outlives its request.
+/// The client of a request, stored in the request's extensions. The connection counts towards the limits
+/// until the last clone is dropped, because a WebSocket outlives its request.
 #[derive(Clone, Debug)]
 pub struct Peer {
-    /// Its address.
+    /// The client's IP address.
     pub address: IpAddr,
-    /// What limits count by: its IPv4 address, or the network of its IPv6 address.
+    /// The key for per-client limits: the IPv4 address, or the network of an IPv6 address.
     pub network: IpAddr,
     _place: Arc<(CountedConnection, OwnedSemaphorePermit)>,
 }
 
 impl Peer {
-    /// The client for which a proxy has sent a request. Each proxy appends the address of its own peer, so whatever stands before the
-    /// last address that is no proxy's was written by the client.
+    /// Resolves the real client from `X-Forwarded-For`. Each proxy appends its own peer's address, so the
+    /// client is the rightmost address that is not a trusted proxy. Anything to its left came from the client
+    /// and is ignored.
     fn behind(&self, proxies: &Proxies, headers: &HeaderMap) -> Self {
         let mut address = self.address;
         let lines = headers.get_all("x-forwarded-for").iter().rev();
@@ -105,13 +108,13 @@ impl Peer {
     }
 }
 
-/// Some load balancers add the port.
+/// Parses one `X-Forwarded-For` entry. Some load balancers include the port.
 fn forwarded_address(text: &[u8]) -> Option<IpAddr> {
     let text = std::str::from_utf8(text).ok()?.trim();
     text.parse().or_else(|_| text.parse().map(|address: SocketAddr| address.ip())).ok()
 }
 
-/// The token of `Authorization: Bearer`, whose name may have any letter case (RFC 9110, 11.1).
+/// The token in `Authorization: Bearer`. The scheme name is case-insensitive (RFC 9110, 11.1).
 #[must_use]
 pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
@@ -140,8 +143,9 @@ pub async fn serve(
     serve_on(vec![Handle::current()], listener, router, limits, tls_identity).await;
 }
 
-/// The same with the connections spread over several runtimes. Each stays with one, so if that has one thread, the tasks that a
-/// connection spawns start in their order.
+/// Accepts connections forever, and distributes them round-robin over `runtimes`. A connection stays on its
+/// runtime, so if that is single-threaded, the connection's tasks start in the order in which they were
+/// spawned.
 pub async fn serve_on(
     runtimes: Vec<Handle>,
     listener: TcpListener,
@@ -154,7 +158,7 @@ pub async fn serve_on(
         (Arc::<ConnectionCounts>::default(), Arc::new(Semaphore::new(limits.max_connections)));
     let mut logged_at: Option<Instant> = None;
     loop {
-        // Further connections wait in the kernel.
+        // At the connection limit, stop accepting, so that new connections wait in the kernel's queue.
         let Ok(place) = Arc::clone(&places).acquire_owned().await else { return };
         let (stream, peer) = match listener.accept().await {
             Ok(taken) => taken,
@@ -176,9 +180,9 @@ pub async fn serve_on(
         let most = if limits.proxies.contains(peer.ip()) { usize::MAX } else { limits.max_per_address };
         let Some(counted) = counts.count(network, most) else { continue };
         let peer = Peer { address: client_address(peer.ip()), network, _place: Arc::new((counted, place)) };
-        // Otherwise short responses could be delayed.
+        // Disable Nagle's algorithm, which could delay short responses.
         let _ = stream.set_nodelay(true);
-        // The kernel ends a connection whose client takes nothing of what waits for it.
+        // Have the kernel close the connection if the client stops reading.
         let _ = socket2::SockRef::from(&stream).set_tcp_user_timeout(Some(limits.stall_timeout));
         let (router, tls_identity) = (router.clone(), tls_identity.as_ref().map(TlsIdentity::current));
         let limits = Arc::clone(&limits);

@@ -1,4 +1,4 @@
-//! Ends a request whose body stalls or trickles.
+//! Aborts a request whose body stalls or arrives too slowly.
 
 use axum::BoxError;
 use hyper::body::{Body, Bytes, Frame, Incoming, SizeHint};
@@ -7,14 +7,15 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep};
 
-/// The slowest upload that may last for ever, in bytes a second.
+/// The lowest sustained upload rate that never times out, in bytes per second.
 const MIN_RATE: u64 = 8 << 10;
 
-/// A body with a deadline that each piece moves back by its length, up to the timeout.
+/// A request body with a moving deadline. Each chunk extends the deadline in proportion to its size, but
+/// never to more than `timeout` from now.
 pub(crate) struct TimedBody {
     body: Incoming,
     timeout: Duration,
-    /// It is set when the handler first waits.
+    /// `None` until the handler first has to wait for data.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 

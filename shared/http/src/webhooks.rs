@@ -1,4 +1,5 @@
-//! Standard Webhooks: requests that are signed with HMAC-SHA256 over id, time and body, and the URLs that may receive them.
+//! Standard Webhooks: signs requests with HMAC-SHA256 over their id, timestamp and body, and validates
+//! receivers' URLs.
 
 use crate::client::{HttpClient, Response};
 use axum::http::Uri;
@@ -7,12 +8,12 @@ use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use std::net::IpAddr;
 
-/// How a secret begins. The rest is its key in Base64.
+/// The prefix of a secret. The rest is the key in Base64.
 const PREFIX: &str = "whsec_";
-/// Bytes of a key.
+/// The allowed key lengths in bytes.
 const KEY_LENGTHS: std::ops::RangeInclusive<usize> = 24..=64;
 
-/// The keys of a receiver: one, or two during a rotation.
+/// A receiver's signing keys: one, or two during a rotation.
 #[derive(Clone, Debug)]
 pub struct Signer(Vec<hmac::Key>);
 
@@ -20,7 +21,7 @@ impl Signer {
     /// Reads secrets such as `whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw`.
     ///
     /// # Errors
-    /// One of them is none. The message does not show it.
+    /// The list is empty or a secret is malformed. The message never includes a secret.
     pub fn new(secrets: &[String]) -> Result<Self, String> {
         let key = |secret: &String| {
             let key = secret.trim().strip_prefix(PREFIX).and_then(|text| STANDARD.decode(text).ok());
@@ -33,7 +34,7 @@ impl Signer {
         })
     }
 
-    /// The value of `webhook-signature`: a signature of each key.
+    /// The value of the `webhook-signature` header, with one signature per key.
     #[must_use]
     pub fn sign(&self, id: &str, unix_seconds: i64, body: &str) -> String {
         let text = format!("{id}.{unix_seconds}.{body}");
@@ -41,7 +42,8 @@ impl Signer {
         self.0.iter().map(sign).collect::<Vec<_>>().join(" ")
     }
 
-    /// Sends one attempt of a message with a JSON body. The id is the same in every attempt; the time is that of this one.
+    /// Makes one attempt to deliver a JSON message. `id` must be the same for all attempts, and
+    /// `unix_seconds` is the time of this one.
     ///
     /// # Errors
     /// As [`HttpClient::send`].
@@ -64,10 +66,11 @@ impl Signer {
     }
 }
 
-/// Checks a receiver's URL without using the network. It must have TLS, unless it is on this host and that is allowed.
+/// Validates a receiver's URL without using the network. A loopback URL needs `allows_loopback`, and any
+/// other must use HTTPS.
 ///
 /// # Errors
-/// Why webhooks cannot be sent there.
+/// The reason why webhooks cannot be sent to the URL.
 pub fn check_url(url: &str, allows_loopback: bool) -> Result<(), String> {
     let uri: Uri = url.parse().map_err(|_| "is not an address such as https://shop.example.com/hook")?;
     let authority = uri.authority().ok_or("needs a host, as in https://shop.example.com/hook")?;

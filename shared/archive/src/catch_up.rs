@@ -1,4 +1,5 @@
-//! Decides how a node catches up with the stream after a gap: from a snapshot, or from the loggers' logs.
+//! Decides how a lagging node catches up: by retransmission on the live stream, from the loggers' logs, or
+//! from a snapshot.
 //!
 //! ```text
 //!              follow: little is missing
@@ -12,49 +13,53 @@
 //!             └────────────────────────────────────────┘
 //! ```
 //!
-//! Fetched frames are committed, and belong to every later history. Only candidates and loggers fetch adopted ones too. If no log holds the next frame, the node begins
-//! again with the newest snapshot, except for a logger, whose log other nodes rely on.
+//! Fetched frames are committed, so no later leader can truncate them. Only candidates and loggers also fetch
+//! the frames that a new epoch adopts. If no logger has the next frame, the node restarts from the newest
+//! snapshot. A logger cannot do that, because other nodes rely on its log.
 
 use crate::history_source::{FetchStart, Fetched, HistoryRequest, HistorySource};
 use crate::snapshot_reader::SnapshotMetadata;
 use wire::{Nanos, Position, Seq};
 
-/// A node that lacks more committed frames than this fetches them in bulk instead of asking for each in the stream.
+/// A node that is missing more committed frames than this fetches them in bulk instead of requesting
+/// retransmission on the live stream.
 const BULK_THRESHOLD_FRAMES: u64 = 16_384;
 /// The most actions that a node carries out in one duty cycle.
 pub const MAX_ACTIONS_PER_CYCLE: usize = 4_096;
-/// How often the source is polled while it has nothing.
+/// How often to poll the history source while it has no data ready.
 const POLL_INTERVAL: Nanos = Nanos::from_micros(500);
-/// The logs are asked for a committed frame that was requested in the stream for so long and has not come.
+/// How long to wait for the retransmission of a committed frame before fetching it from the loggers.
 const STALLED_AFTER: Nanos = Nanos::from_millis(250);
-/// Each search that finds nothing doubles that time, up to this many times: to 8 s.
+/// Caps the backoff: each fetch that returns nothing doubles `STALLED_AFTER`, up to 8 s.
 const MAX_DOUBLINGS: u32 = 5;
 
-/// What a node holds of the history that it follows.
+/// The prefix of the log that a node already has.
 #[derive(Clone, Copy)]
 pub enum Held<'a> {
-    /// All frames up to this position. If no log has the next one, the node begins again with a snapshot.
+    /// The node has applied all frames up to this position. If no logger has the next frame, the node
+    /// restarts from a snapshot.
     UpTo(Position),
-    /// A log on which other nodes rely, so no snapshot replaces it. Its positions are read when a request begins, the last first;
-    /// frames are fetched from behind the first of them that another log holds.
+    /// The node stores a log that other nodes rely on, so it cannot skip ahead to a snapshot. At the start of
+    /// each fetch, the callback returns positions of that log, newest first. Fetching resumes after the first
+    /// position that the other logger also has.
     Log(&'a dyn Fn() -> Vec<Position>),
 }
 
-/// How far a node has come in the history that it follows.
+/// A node's current position in the log, and the position that it needs to reach.
 #[derive(Clone, Copy)]
 pub struct Progress<'a> {
-    /// The next frame that it needs.
+    /// The next frame that the node needs.
     pub next: Seq,
-    /// What it holds before that frame.
+    /// What the node already has before `next`.
     pub held: Held<'a>,
     /// The last position that may be fetched: committed, or the end of the log that an epoch adopts.
     pub target: Position,
-    /// Since when the next frame is requested in the stream and has not come.
+    /// When the node began waiting for the retransmission of `next`, if it is waiting.
     pub requested_since: Option<Nanos>,
 }
 
 impl Progress<'_> {
-    /// Of a node that holds all up to `last`.
+    /// The progress of a node that has all frames up to and including `last`.
     #[must_use]
     pub fn behind(last: Position, target: Position, requested_since: Option<Nanos>) -> Self {
         Self { next: last.seq.next(), held: Held::UpTo(last), target, requested_since }
@@ -66,12 +71,12 @@ impl Progress<'_> {
 pub enum Action<'a, S> {
     /// Subscribe to the stream, from the next frame on.
     Subscribe,
-    /// Leave the stream: its frames do not follow those that are fetched.
+    /// Leave the live stream, whose frames are not contiguous with the ones being fetched.
     Unsubscribe,
-    /// Begin behind this snapshot. All that the node knew before is void.
+    /// Discard all state and continue from this snapshot.
     Restore(Box<S>),
-    /// Take the next frame, then call [`CatchUp::handle_applied`]. A node that cannot take it yet stops here, and gets it
-    /// again.
+    /// Apply this frame, then call [`CatchUp::handle_applied`]. A node that has no capacity for it stops
+    /// polling, and gets the same frame from the next poll.
     Apply(&'a [u8]),
 }
 
@@ -79,36 +84,38 @@ pub enum Action<'a, S> {
 enum State {
     /// No leader is followed.
     Idle,
-    /// The stream brings the history.
+    /// Frames arrive on the live stream.
     Streaming,
-    /// The stream stands still before this frame. It is still listened to while the logs are asked.
+    /// The live stream is stalled at this frame. The node stays subscribed while it asks the loggers.
     Probing(Seq),
-    /// The logs bring the history.
+    /// The node has left the live stream and fetches frames from the loggers.
     Fetching,
 }
 
-/// Decides from where a node reads the history that it follows. `S` is the content of a snapshot.
+/// The state machine that switches a node between the live stream and bulk fetches from the loggers. `S` is a
+/// loaded snapshot.
 #[derive(Debug)]
 pub struct CatchUp<S = SnapshotMetadata> {
     source: Box<dyn HistorySource<S>>,
     state: State,
-    /// Whether the node is subscribed to the stream; `None` if unknown since it follows this leader.
+    /// Whether the node is subscribed to the live stream. `None` after a leader change, which forces an
+    /// explicit `Subscribe` or `Unsubscribe`.
     subscribed: Option<bool>,
     /// A snapshot that was fetched while the node was still subscribed to the stream.
     snapshot: Option<Box<S>>,
-    /// Whether the present search has brought anything.
+    /// Whether the current fetch has delivered a frame or a snapshot.
     has_progress: bool,
-    /// When the search began, or brought something last.
+    /// When the current fetch started or last delivered data.
     progress_at: Nanos,
     poll_at: Nanos,
-    /// Searches in a row that brought nothing.
+    /// The number of consecutive fetches that delivered nothing. It drives the backoff.
     failed_searches: u32,
-    /// The frame that no log had when it was looked for last, nor a snapshot behind it.
+    /// The most recent frame for which the loggers had neither the frame itself nor a later snapshot.
     missing: Option<Seq>,
 }
 
 impl<S> CatchUp<S> {
-    /// For a node that follows no leader yet.
+    /// Creates an idle state machine, for a node that does not know the leader yet.
     #[must_use]
     pub fn new(source: Box<dyn HistorySource<S>>) -> Self {
         Self {
@@ -124,8 +131,8 @@ impl<S> CatchUp<S> {
         }
     }
 
-    /// The node follows another leader, or begins again. It fetches if much is missing, or if it holds nothing; else it
-    /// subscribes.
+    /// Starts catching up after a leader change or a reset. The node fetches in bulk if the gap is large or
+    /// it has no frames at all, and otherwise subscribes to the live stream.
     pub fn follow(&mut self, now: Nanos, at: &Progress<'_>) {
         self.subscribed = None;
         self.choose(now, at);
@@ -141,27 +148,27 @@ impl<S> CatchUp<S> {
         }
     }
 
-    /// Fetches what is missing, however little that is.
+    /// Fetches the missing frames from the loggers, even if the gap is small.
     pub fn fetch(&mut self, now: Nanos, at: &Progress<'_>) {
         self.search(now, at);
         self.state = State::Fetching;
     }
 
-    /// Returns to the stream. A current request counts as failed.
+    /// Returns to the live stream. A fetch in progress counts as failed, which increases the backoff.
     pub fn return_to_stream(&mut self) {
         if matches!(self.state, State::Probing(_) | State::Fetching) {
             self.failed_searches = self.failed_searches.saturating_add(1);
         }
-        // Subscribing again requests the missing frames anew, and begins to wait for them anew.
+        // Force a new subscription, which requests the missing frames again and restarts the stall timer.
         (self.state, self.subscribed) = (State::Streaming, Some(false));
     }
 
-    /// The node has subscribed to the stream by itself. What was being fetched is given up.
+    /// Records that the node subscribed to the live stream on its own, and abandons any fetch in progress.
     pub fn handle_subscribed(&mut self) {
         (self.state, self.subscribed) = (State::Streaming, Some(true));
     }
 
-    /// The node follows no leader until the next [`CatchUp::follow`].
+    /// Suspends catch-up until the next [`CatchUp::follow`].
     pub fn stop(&mut self) {
         (self.state, self.subscribed) = (State::Idle, None);
     }
@@ -176,7 +183,8 @@ impl<S> CatchUp<S> {
         (self.snapshot, self.has_progress, self.progress_at, self.poll_at) = (None, false, now, now);
     }
 
-    /// What to do next; to be called until `None`, or [`MAX_ACTIONS_PER_CYCLE`] times, before the stream is polled.
+    /// Returns the node's next action. Before polling the live stream, call this until it returns `None`, at
+    /// most [`MAX_ACTIONS_PER_CYCLE`] times.
     pub fn poll(&mut self, now: Nanos, at: &Progress<'_>) -> Option<Action<'_, S>> {
         match self.state {
             State::Idle => return None,
@@ -197,7 +205,7 @@ impl<S> CatchUp<S> {
                 self.state = State::Probing(at.next);
             }
             State::Probing(next) if at.next != next => {
-                // The stream continues by itself.
+                // The live stream delivered the frame after all, so abandon the fetch.
                 self.state = State::Streaming;
                 return None;
             }
@@ -233,17 +241,18 @@ impl<S> CatchUp<S> {
             (self.state, self.subscribed) = (State::Fetching, Some(false));
             return Some(Action::Unsubscribe);
         }
-        // A node that has no capacity tries again then.
+        // Schedule another poll in case the node has no capacity for the frame now.
         self.poll_at = now.saturating_add(POLL_INTERVAL);
         if let Some(snapshot) = self.snapshot.take() {
             (self.has_progress, self.progress_at) = (true, now);
             return Some(Action::Restore(snapshot));
         }
-        // The source returns the same frame until it is marked as taken.
+        // Polling twice skips nothing: the source returns the same frame until `advance` is called.
         if let Fetched::Frame(bytes) = self.source.poll() { Some(Action::Apply(bytes)) } else { None }
     }
 
-    /// The search is over: what is still missing is fetched, or had in the stream.
+    /// Ends the current fetch. Starts another if this one made progress and the gap is still large, and
+    /// otherwise returns to the live stream.
     fn end(&mut self, now: Nanos, at: &Progress<'_>) -> Option<Action<'_, S>> {
         if self.has_progress {
             self.failed_searches = 0;
@@ -254,13 +263,13 @@ impl<S> CatchUp<S> {
         self.poll(now, at)
     }
 
-    /// Marks the frame of the last [`Action::Apply`] as taken.
+    /// Marks the frame of the last [`Action::Apply`] as consumed.
     pub fn handle_applied(&mut self, now: Nanos) {
         self.source.advance();
         (self.has_progress, self.progress_at) = (true, now);
     }
 
-    /// Whether a committed frame was requested in the stream for too long.
+    /// Whether the retransmission of a committed frame is overdue.
     #[must_use]
     pub fn is_stalled(&self, now: Nanos, at: &Progress<'_>) -> bool {
         let limit = STALLED_AFTER.0 << self.failed_searches.min(MAX_DOUBLINGS);
@@ -269,19 +278,20 @@ impl<S> CatchUp<S> {
             && at.requested_since.is_some_and(|since| now.since(since).0 >= limit)
     }
 
-    /// Whether no log had the next frame when it was looked for: the node waits for an operator or a new snapshot.
+    /// Whether a fetch found that no logger has the next frame. The node then needs an operator or a new
+    /// snapshot to continue.
     #[must_use]
     pub fn is_stuck(&self, at: &Progress<'_>) -> bool {
         self.missing == Some(at.next)
     }
 
-    /// Whether the node reads the history only from the logs.
+    /// Whether the node has left the live stream to fetch from the loggers.
     #[must_use]
     pub fn is_fetching(&self) -> bool {
         self.state == State::Fetching
     }
 
-    /// Whether [`CatchUp::poll`] has something to do, though the stream brings nothing.
+    /// Whether [`CatchUp::poll`] has work to do even if nothing arrives on the live stream.
     #[must_use]
     pub fn is_active(&self) -> bool {
         match self.state {
@@ -291,26 +301,27 @@ impl<S> CatchUp<S> {
         }
     }
 
-    /// The time without progress while the node reads the history only from the logs.
+    /// How long the current bulk fetch has made no progress, or `None` if the node is not fetching.
     #[must_use]
     pub fn silence(&self, now: Nanos) -> Option<Nanos> {
         self.is_fetching().then(|| Nanos(now.since(self.progress_at).0))
     }
 
-    /// When to poll again if the stream brings nothing.
+    /// When to poll again if nothing arrives on the live stream.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
         self.is_active().then_some(self.poll_at)
     }
 
-    /// Why this node must stop, if the source has a reason.
+    /// The history source's fatal error, if any. The node must then stop.
     #[must_use]
     pub fn refusal(&self) -> Option<&str> {
         self.source.refusal()
     }
 }
 
-/// Only an operator can help. The node waits in the stream, and searches again.
+/// Logs that no logger has the next frame, and how an operator can fix that. Meanwhile the node stays on the
+/// live stream and keeps retrying.
 fn report_missing(at: &Progress<'_>) {
     let Progress { next, held, target: upto, .. } = at;
     match held {
@@ -339,7 +350,7 @@ mod tests {
         }
     }
 
-    /// The loggers' logs. A frame is only its number, and so is a snapshot.
+    /// Fake loggers. Frames and snapshots are represented by their sequence numbers.
     #[derive(Clone, Debug, Default)]
     struct Loggers(Arc<Mutex<Logs>>);
 
@@ -420,7 +431,7 @@ mod tests {
         }
     }
 
-    /// A node that holds the frames up to `last`, and checks that it is never sent a frame that does not follow.
+    /// A test node that has the frames up to `last` and asserts that frames arrive without gaps.
     struct Node {
         catch_up: CatchUp<u64>,
         loggers: Loggers,
@@ -465,7 +476,7 @@ mod tests {
             self.catch_up.follow(self.now, &progress);
         }
 
-        /// A duty cycle. Equal actions in a row are noted once.
+        /// Runs one duty cycle. Consecutive identical actions are recorded once.
         fn work(&mut self) {
             for _ in 0..MAX_ACTIONS_PER_CYCLE {
                 let progress = self.progress();
@@ -499,7 +510,8 @@ mod tests {
             }
         }
 
-        /// The stream brings the next frame, or is known to lack it.
+        /// Delivers the next frame on the live stream if `brings` is set, and otherwise starts the stall
+        /// timer.
         fn stream(&mut self, brings: bool) {
             match brings && self.subscribed && self.last < self.target {
                 true => (self.last, self.requested_since) = (self.last + 1, None),
@@ -510,7 +522,7 @@ mod tests {
             }
         }
 
-        /// Advances the time while the stream brings nothing.
+        /// Advances the clock while the live stream delivers nothing.
         fn wait(&mut self, time: Nanos) {
             self.stream(false);
             self.now = self.now.saturating_add(time);
@@ -568,7 +580,7 @@ mod tests {
         node.work();
         node.stream(false);
         node.now = node.now.saturating_add(STALLED_AFTER);
-        // The search begins, and the first frame is ready when the stream brings it too.
+        // Start a fetch, then let the live stream deliver the same frame before the node polls.
         let progress = node.progress();
         node.catch_up.search(node.now, &progress);
         node.catch_up.state = State::Probing(progress.next);
@@ -675,7 +687,7 @@ mod tests {
                     5 => node.target += amount,
                     6 => node.loggers.logs().breaks_after = Some(amount),
                     7 => {
-                        // Archives are moved elsewhere behind the newest snapshot.
+                        // Take a snapshot and remove the archived frames before it.
                         let target = node.target;
                         (node.loggers.logs().snapshot, node.loggers.logs().first) = (Some(target), target.max(1));
                     }

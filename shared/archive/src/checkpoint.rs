@@ -1,6 +1,8 @@
-//! Checkpoints: the state of a node that follows the events, behind one of them. `docs/internals/snapshot.md` has the format.
+//! The checkpoint file format. A checkpoint is the state of an event consumer (publisher, reporter or web
+//! node) after a given event. `docs/internals/snapshot.md` has the layout.
 //!
-//! Only the node's role understands the state. The head says what it belongs to, and a hash covers every byte.
+//! The state is opaque to this module. The header identifies the cluster, role and event, and a hash covers
+//! every byte.
 
 use cluster::Role;
 use std::fs::File;
@@ -10,15 +12,15 @@ use wire::{Outbound, Position};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 const MAGIC: [u8; 8] = *b"LSCHECK\n";
-/// The version of the head.
+/// The version of the header format.
 const FORMAT: u32 = 1;
 /// Checkpoints change often, and are written in the background: speed counts more than size.
 const COMPRESSION_LEVEL: i32 = 1;
 const HASH_LEN: usize = 32;
-/// A longer state than this is refused, before memory is allocated for it.
+/// A checkpoint that declares a larger state is rejected before any memory is allocated for it.
 const MAX_STATE_LEN: u64 = 64 << 30;
 
-/// What a checkpoint belongs to.
+/// Identifies the cluster, role and log position of a checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CheckpointInfo {
     /// The cluster, by [`wire::cluster_id`].
@@ -40,7 +42,7 @@ struct Head {
     format: u32,
     version: u32,
     cluster: u64,
-    /// Padded with zeros.
+    /// The role's name, padded with zeros.
     role: [u8; 16],
     event: u64,
     seq: u64,
@@ -49,7 +51,7 @@ struct Head {
     zero: u32,
     /// Bytes of the state, uncompressed.
     length: u64,
-    /// BLAKE3 of the head before this field, and of all bytes behind the head.
+    /// BLAKE3 of the preceding header fields and the compressed body.
     hash: [u8; HASH_LEN],
 }
 
@@ -59,16 +61,16 @@ const _: () = assert!(HEAD_LEN == 112);
 /// Why a checkpoint cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
-    /// It is no checkpoint, or not all of it.
+    /// The file is corrupt, truncated or not a checkpoint.
     #[error("it is damaged or incomplete")]
     Damaged,
-    /// Its format is of another release.
+    /// The file uses a header format that this release cannot read.
     #[error("its format has version {found}, and this release reads {FORMAT}")]
     Format {
         /// The version of the file.
         found: u32,
     },
-    /// It belongs to another cluster, or to a node of another role.
+    /// The checkpoint belongs to another cluster or role.
     #[error("it is of cluster {found:016x} and a {role}, not of this cluster and role")]
     Foreign {
         /// The cluster of the file.
@@ -95,7 +97,7 @@ fn hash(head: &Head, body: &[u8]) -> [u8; HASH_LEN] {
     *hasher.finalize().as_bytes()
 }
 
-/// The bytes of a checkpoint file.
+/// Compresses `state` and returns the complete checkpoint file.
 ///
 /// # Errors
 /// The state cannot be compressed.
@@ -123,10 +125,10 @@ pub fn encode_checkpoint(info: &CheckpointInfo, state: &[u8]) -> io::Result<Vec<
     Ok(file)
 }
 
-/// Checks a checkpoint file of this cluster and role, and returns what it holds.
+/// Verifies a checkpoint file and returns its header fields and uncompressed state.
 ///
 /// # Errors
-/// [`CheckpointError`]: it is damaged, or of another cluster, role or format.
+/// [`CheckpointError`]: the file is damaged, or has another cluster, role or format.
 pub fn decode_checkpoint(
     cluster: u64,
     role: Role,
@@ -157,7 +159,7 @@ pub fn decode_checkpoint(
     Ok((info, state))
 }
 
-/// Writes a file as a whole: it is complete and synced before it gets its name.
+/// Creates or replaces a file atomically and durably, by syncing a temporary file and renaming it.
 ///
 /// # Errors
 /// The directory or the file cannot be written.
@@ -170,14 +172,15 @@ pub fn write_whole(directory: &Path, name: &str, bytes: &[u8]) -> io::Result<()>
     });
     let renamed = written.and_then(|()| std::fs::rename(&aside, directory.join(name)));
     if renamed.is_err() {
-        // On a full disk the incomplete file would take the space of others.
+        // Remove the partial file so that it does not waste space on a disk that may be full.
         let _ = std::fs::remove_file(&aside);
     }
     renamed?;
     File::open(directory)?.sync_all()
 }
 
-/// Where a logger keeps the last checkpoint that it has received from nodes of a role, beside its snapshots.
+/// The directory and file name where a logger stores the latest checkpoint of `role`. The directory is a
+/// sibling of `snapshots`.
 pub(crate) fn kept_path(snapshots: &Path, role: Role) -> (PathBuf, String) {
     (snapshots.with_file_name("checkpoints"), format!("{}.checkpoint", role.name()))
 }

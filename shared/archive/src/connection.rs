@@ -1,4 +1,4 @@
-//! A TCP connection between a logger and another node, sealed if the cluster has a key.
+//! A TCP connection between a logger and another node, encrypted and authenticated if the cluster has a key.
 
 use crate::message::{MAX_LEN, MessageError, Reply, write_message};
 use seal::{
@@ -10,13 +10,13 @@ use std::io::{self, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// The longest silence of either side.
+/// The read and write timeout of an established connection.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest duration of each half of the handshake.
+/// The timeout for each of the two handshake messages.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Bytes of a file that are sealed and sent at once.
+/// The maximum number of bytes encrypted and sent per write.
 const BLOCK_LEN: usize = 1 << 18;
-/// Bytes that are read at once.
+/// The size of the read buffer in bytes.
 const READ_LEN: usize = 1 << 17;
 
 /// One end of the connection. After an error it cannot be used any more.
@@ -26,21 +26,21 @@ pub(crate) enum Connection {
     Sealed(Box<Sealed>),
 }
 
-/// The state of a sealed connection.
+/// The state of an encrypted connection.
 #[derive(Debug)]
 pub(crate) struct Sealed {
     stream: BufReader<TcpStream>,
     channel: SecureChannel,
-    /// The sealed records that are sent.
+    /// The buffer for outgoing encrypted records.
     out: Vec<u8>,
     record: Vec<u8>,
-    /// The opened bytes, of which `at` were read.
+    /// The plaintext of the current record. The first `at` bytes have been consumed.
     opened: Vec<u8>,
     at: usize,
 }
 
 impl Connection {
-    /// Connects to a peer within this time.
+    /// Connects to `peer` within `timeout`, then performs the handshake if the cluster has a key.
     pub(crate) fn connect(peer: &Peer, timeout: Duration) -> io::Result<Self> {
         let mut stream =
             TcpStream::connect_timeout(&seal::names::resolve_to_connect(peer.address)?, timeout)?;
@@ -67,7 +67,8 @@ impl Connection {
         let Some(key) = key else { return Self::with_timeouts(Self::Clear(stream)) };
         set_timeouts(&stream, HANDSHAKE_TIMEOUT)?;
         let mut hello = [0; HANDSHAKE_REQUEST_LEN];
-        // An unsealed message may be shorter than a greeting.
+        // Read only the magic bytes first. An unencrypted request may be shorter than a handshake, so reading
+        // more could block.
         let (mark, rest) =
             hello.split_first_chunk_mut::<{ HANDSHAKE_MAGIC.len() }>().expect("it begins with the mark");
         stream.read_exact(mark)?;
@@ -86,7 +87,7 @@ impl Connection {
         Self::Sealed(Box::new(Sealed { stream, channel, out, record, opened, at: 0 }))
     }
 
-    /// Limits the silence of the peer.
+    /// Applies `IDLE_TIMEOUT` to reads and writes.
     fn with_timeouts(self) -> io::Result<Self> {
         set_timeouts(self.stream(), IDLE_TIMEOUT)?;
         Ok(self)
@@ -104,7 +105,7 @@ impl Connection {
     pub(crate) fn send_file(&mut self, file: File, length: u64) -> io::Result<u64> {
         let mut file = file.take(length);
         match self {
-            // The kernel copies them directly.
+            // Without encryption, the kernel can copy from the file to the socket directly.
             Self::Clear(stream) => io::copy(&mut file, stream),
             Self::Sealed(_) => io::copy(&mut BufReader::with_capacity(BLOCK_LEN, file), self),
         }
@@ -116,15 +117,15 @@ fn set_timeouts(stream: &TcpStream, limit: Duration) -> io::Result<()> {
     stream.set_write_timeout(Some(limit))
 }
 
-/// Sends the reason of the refusal to a peer that does not seal its messages, and returns it.
+/// Tells an unencrypted peer, in clear text, why it is rejected, and returns that reason as an error.
 fn refuse_unsealed(stream: &mut TcpStream, length: [u8; 4]) -> io::Error {
     let refusal = ChannelError::Unencrypted;
-    // The request is read first, since closing with unread bytes would drop the answer.
+    // Drain the request first: closing a socket with unread bytes would discard our response.
     let length = u64::from(u32::from_le_bytes(length)).min(MAX_LEN as u64);
     let sent = io::copy(&mut Read::take(&mut *stream, length), &mut io::sink())
         .map_err(MessageError::Io)
         .and_then(|_| write_message(stream, &Reply::Refused(refusal.to_string())));
-    // The peer may be gone.
+    // Ignore send errors, since the peer may already have disconnected.
     drop(sent);
     refusal.into()
 }

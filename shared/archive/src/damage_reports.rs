@@ -1,12 +1,12 @@
-//! Damage that readers of a logger's files have met, for the logger's scrubber.
+//! Passes reports of corrupt records from the readers of a logger's files to its scrubber.
 
 use journal::{JournalError, Stream};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// More reports than this wait for the scrubber's next pass.
+/// Reports beyond this limit are dropped. The scrubber finds that damage in its next regular pass.
 const MAX_REPORTS: usize = 64;
 
-/// Records that may be damaged. Clones share them.
+/// A queue of records suspected to be corrupt. Clones share the same queue.
 #[derive(Clone, Debug, Default)]
 pub struct DamageReports(Arc<Mutex<Vec<(Stream, u64)>>>);
 
@@ -19,7 +19,7 @@ impl DamageReports {
         }
     }
 
-    /// Reports the record that an error names, or else the one that was asked for.
+    /// Reports the record named in `error`, or the requested record `asked` if the error names none.
     pub(crate) fn report_error(&self, stream: Stream, error: &JournalError, asked: u64) {
         self.report(stream, if let JournalError::Damaged { number, .. } = error { *number } else { asked });
     }

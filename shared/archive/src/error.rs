@@ -1,4 +1,4 @@
-//! Errors of snapshots. Their texts say which file is affected and what the operator can do.
+//! Snapshot errors. Each message names the affected file and what the operator can do.
 
 use crate::snapshot_head::{OLDEST_VERSION, VERSION};
 use std::io;
@@ -86,10 +86,10 @@ pub enum SnapshotFault {
     /// The file's name and its head disagree.
     #[error("the header says that it was taken at {found}, which does not match the file name")]
     Name {
-        /// The number in the head.
+        /// The sequence number in the header.
         found: Seq,
     },
-    /// The file's length differs from its head.
+    /// The file's length differs from the length in its header.
     #[error("it has {have} bytes where its header says {need}: it was cut, or copied in part")]
     Length {
         /// The found length in bytes.
@@ -105,17 +105,17 @@ pub enum SnapshotFault {
         /// The decompressor's reason.
         reason: String,
     },
-    /// A section's length differs from the head.
+    /// A section's uncompressed length differs from the length in the header.
     #[error("the {section} unpacks to {have} bytes where the header says {need}")]
     Unpacked {
         /// The section.
         section: &'static str,
-        /// The found length in bytes; one more than expected stands for any longer one.
+        /// The length found, in bytes. Decompression stops early, so `need + 1` means any longer length.
         have: u64,
         /// The expected length in bytes.
         need: u64,
     },
-    /// The hash of everything behind the head does not match.
+    /// The hash of everything after the header does not match.
     #[error("it is damaged after its header: the hash is wrong")]
     Body,
     /// The digest of the state is wrong, although the file's hash is right.
@@ -140,7 +140,8 @@ impl SnapshotFault {
         }
     }
 
-    /// The fault in an error of the state's reader, if it is one.
+    /// Extracts the fault that the state reader wrapped in an I/O error. Any other error becomes
+    /// `Unreadable`.
     #[must_use]
     pub fn of_io(error: io::Error) -> Self {
         match error.downcast::<Self>() {

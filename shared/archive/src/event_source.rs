@@ -1,5 +1,7 @@
-//! Sources of committed events that the stream does not bring any more, and the one that fetches them from the loggers over TCP,
-//! archived ones too, in a thread that may block.
+//! Fetches committed events that are no longer available on the live stream.
+//!
+//! [`EventSource`] is the non-blocking interface. [`EventFetcher`] implements it with a background thread
+//! that reads the loggers' journals, including their archives, over TCP.
 
 use crate::history_client::{ClientError, HistoryClient};
 use seal::Peer;
@@ -9,9 +11,9 @@ use std::sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel};
 use std::time::Duration;
 use wire::{Outbound, prelude};
 
-/// The time to connect to a logger.
+/// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
-/// The highest number of pieces that wait for the node. Each has 1 MiB at the most.
+/// The maximum number of fetched chunks queued for the node. Each is at most 1 MiB.
 const MAX_WAITING_PIECES: usize = 4;
 /// Events are aligned to this number of bytes, as in the journal.
 const EVENT_ALIGNMENT: usize = 8;
@@ -21,27 +23,29 @@ const EVENT_ALIGNMENT: usize = 8;
 pub enum FetchedEvent<'a> {
     /// The request is in progress.
     Pending,
-    /// The next event. It is not checked. It remains the next one until it is marked as taken.
+    /// The next event, not yet validated. Every poll returns it until `advance` is called.
     Event(&'a [u8]),
-    /// The end. Later events are in the stream.
+    /// The fetch has ended. Later events come from the live stream.
     End,
-    /// No reachable logger has the first requested event any more. The first one that any of them has is this.
+    /// No reachable logger still has the first requested event. The value is the oldest event that any of
+    /// them has.
     Gone(Outbound),
 }
 
 /// A source of committed events. Its methods do not block.
 pub trait EventSource: Debug + Send {
-    /// Requests all events from this one on that the loggers have now. An earlier request is cancelled.
+    /// Requests the events from `from` to the current end of the loggers' journals. Cancels any earlier
+    /// request.
     fn request(&mut self, from: Outbound);
 
     /// The next part of the requested events.
     fn poll(&mut self) -> FetchedEvent<'_>;
 
-    /// Marks the last returned event as taken.
+    /// Consumes the event that `poll` last returned.
     fn advance(&mut self);
 }
 
-/// A source without events. Only the stream brings them.
+/// An empty source, for nodes that get events only from the live stream.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoEventSource;
 
@@ -55,7 +59,7 @@ impl EventSource for NoEventSource {
     fn advance(&mut self) {}
 }
 
-/// A part of the answer to a request.
+/// A message from the fetch thread to the node.
 #[derive(Debug)]
 enum Piece {
     /// Whole events, each padded to a multiple of eight bytes.
@@ -63,10 +67,10 @@ enum Piece {
     Gone(Outbound),
 }
 
-/// Computes events that no other logger sends.
+/// A fallback that recomputes events when no other logger can supply them.
 pub trait EventComputer: Debug + Send + Sync {
-    /// Passes on the events from this one on, until `send` returns false. Each piece has whole events, padded to a multiple of eight
-    /// bytes. Returns whether there were any.
+    /// Passes chunks of events to `send`, starting at `from`, until `send` returns false. Each chunk holds
+    /// whole events, each padded to a multiple of eight bytes. Returns whether any event was produced.
     fn compute(&self, from: Outbound, send: &mut dyn FnMut(Vec<u8>) -> bool) -> bool;
 }
 
@@ -83,13 +87,13 @@ pub struct EventFetcher {
 }
 
 impl EventFetcher {
-    /// A source that asks these loggers, in their order.
+    /// Creates a source that tries `loggers` in order.
     #[must_use]
     pub fn new(loggers: Vec<Peer>) -> Self {
         Self { loggers, computer: None, pieces: None, events: Vec::new(), consumed: 0, gone: None }
     }
 
-    /// The same, with a last resort.
+    /// Adds a fallback that recomputes the events if no logger supplies them.
     #[must_use]
     pub fn or_computed_by(self, computer: impl EventComputer + 'static) -> Self {
         Self { computer: Some(Arc::new(computer)), ..self }
@@ -137,7 +141,8 @@ impl EventSource for EventFetcher {
     }
 }
 
-/// Sends what the first logger has that can send anything. The receiver may end it at any time.
+/// Forwards events from the first logger that has any, or else from `computer`. Dropping the receiver cancels
+/// the fetch.
 fn fetch(loggers: &[Peer], computer: Option<&dyn EventComputer>, from: Outbound, to: &SyncSender<Piece>) {
     let mut gone = None;
     for logger in loggers {
@@ -156,12 +161,13 @@ fn fetch(loggers: &[Peer], computer: Option<&dyn EventComputer>, from: Outbound,
         return;
     }
     if let Some(first) = gone {
-        // Without a receiver the answer does not matter.
+        // Sending fails only if the request was cancelled.
         let _ = to.send(Piece::Gone(first));
     }
 }
 
-/// Sends the events of one logger up to its last one at this moment. False if there was none.
+/// Forwards one logger's events until it reaches the event that was the last synced one at the time of the
+/// call. Returns false if the journal ends before `from`.
 fn fetch_from(logger: Peer, from: Outbound, to: &SyncSender<Piece>) -> Result<bool, ClientError> {
     let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
     let upto = client.last_synced_event()?;
@@ -174,7 +180,7 @@ fn fetch_from(logger: Peer, from: Outbound, to: &SyncSender<Piece>) -> Result<bo
         let piece = match events.next_piece() {
             Ok(piece) => piece,
             Err(error) if last >= from => {
-                // The node requests the rest.
+                // Some events were delivered, so report success. The node will request the rest.
                 tracing::info!(%logger, %error, %last, "this logger sends no more events");
                 break;
             }

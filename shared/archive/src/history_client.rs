@@ -24,13 +24,13 @@ use std::time::Duration;
 use wire::{Frame, FrameError, MAX_MESSAGE_LEN, Outbound, Position, Seq, prelude};
 use zerocopy::IntoBytes;
 
-/// The time for a connection that this module opens by itself.
+/// The connect timeout for damage reports and journal repairs, which open their own connections.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-/// Bytes that are read at once.
+/// The size of the read buffer in bytes.
 const BLOCK_LEN: usize = 1 << 20;
-/// The longest metadata of a snapshot. Compression makes nothing longer than this.
+/// An upper bound on the size of a snapshot's metadata in bytes, even if compression expands it.
 const MAX_METADATA_LEN: u64 = HEAD_LEN as u64 + 2 * (MAX_LEDGER_LEN + MAX_DEFINITIONS_LEN);
-/// The longest piece of events, in bytes.
+/// The maximum size of a chunk of events in bytes.
 const MAX_PIECE_LEN: u32 = 1 << 20;
 /// Frames are aligned to this number of bytes, as in the log.
 const FRAME_ALIGNMENT: usize = 8;
@@ -56,7 +56,7 @@ pub enum ClientError {
         /// The reason.
         reason: String,
     },
-    /// Its log does not hold a position.
+    /// The logger's log does not contain a requested position.
     #[error("the log of {} does not hold {position}: {reason}", display(*.peer))]
     NotHeld {
         /// The logger.
@@ -76,7 +76,7 @@ pub enum ClientError {
         /// The fault.
         fault: SnapshotFault,
     },
-    /// The reply does not fit the request.
+    /// The reply does not match the request.
     #[error("{} sent an unexpected reply ({what}): is it a logger of the same release?", display(*.peer))]
     Unexpected {
         /// The logger.
@@ -96,7 +96,7 @@ pub enum ClientError {
         /// The fault.
         fault: String,
     },
-    /// Its journal of events begins later.
+    /// The logger's event journal starts after the requested event.
     #[error("the journal of events of {} begins with event {first}", display(*.peer))]
     EventsBegin {
         /// The logger.
@@ -104,7 +104,7 @@ pub enum ClientError {
         /// The first event of the journal.
         first: Outbound,
     },
-    /// Its journal of events ends earlier.
+    /// The logger's event journal has not reached the requested event.
     #[error("the journal of events of {} ends with event {last}", display(*.peer))]
     EventsEnd {
         /// The logger.
@@ -126,10 +126,10 @@ pub struct HistoryClient {
 }
 
 impl HistoryClient {
-    /// Connects within this time.
+    /// Connects to a logger within `timeout`.
     ///
     /// # Errors
-    /// The logger is not reachable, or has another key.
+    /// The logger is unreachable or uses a different key.
     pub fn connect(peer: Peer, timeout: Duration) -> Result<Self, ClientError> {
         let Peer { address, .. } = peer;
         let io = |source| ClientError::Io { doing: "connect to", peer: address, source };
@@ -137,7 +137,7 @@ impl HistoryClient {
         Ok(Self { connection, peer: address, key: peer.key })
     }
 
-    /// Its snapshots, the newest last.
+    /// Lists the logger's snapshots, oldest first.
     ///
     /// # Errors
     /// The request failed.
@@ -209,10 +209,10 @@ impl HistoryClient {
         }
     }
 
-    /// The last checkpoint that a node of this role has uploaded. It is not checked.
+    /// Fetches the latest checkpoint uploaded for `role`. The caller must verify it.
     ///
     /// # Errors
-    /// The request failed, or the logger has none.
+    /// The request failed, or the logger has no such checkpoint.
     pub fn fetch_checkpoint(&mut self, role: Role) -> Result<Vec<u8>, ClientError> {
         let length = match self.request(&Request::Checkpoint(role))? {
             Reply::Bytes(length) => length,
@@ -227,10 +227,11 @@ impl HistoryClient {
         }
     }
 
-    /// The frames behind `after` ([`Position::GENESIS`] for all) up to `upto`, included.
+    /// Streams the frames from `after` (exclusive) to `upto` (inclusive). Pass [`Position::GENESIS`] to start
+    /// at the first frame.
     ///
     /// # Errors
-    /// The request failed, or the log does not hold both positions.
+    /// The request failed, or the log does not contain both positions.
     pub fn fetch_log(&mut self, after: Position, upto: Position) -> Result<FrameStream<'_>, ClientError> {
         let left = match self.request(&Request::Log { after, upto })? {
             Reply::Frames(left) => left,
@@ -242,10 +243,10 @@ impl HistoryClient {
         Ok(FrameStream { client: self, last: after, upto, buffer: vec![0; BLOCK_LEN], begin: 0, end: 0 })
     }
 
-    /// All events from this one on, until the connection ends.
+    /// Tails the logger's event journal, starting at `from`, until the connection closes.
     ///
     /// # Errors
-    /// The request failed, or the journal does not hold the event before.
+    /// The request failed, or the journal starts after `from` or has not reached the event before it.
     pub fn follow_events(mut self, from: Outbound) -> Result<EventStream, ClientError> {
         match self.request(&Request::Follow { from })? {
             Reply::Following => Ok(EventStream { client: self, buffer: Vec::new() }),
@@ -255,7 +256,7 @@ impl HistoryClient {
         }
     }
 
-    /// The last synced event of its journal.
+    /// Returns the number of the last event that the logger has synced to disk.
     ///
     /// # Errors
     /// The request failed.
@@ -266,8 +267,9 @@ impl HistoryClient {
         }
     }
 
-    /// Events of sessions, none of them behind `upto`. They are whole, back to back, and in order. `None` if the journal
-    /// ends before `upto`. Each session may be requested once.
+    /// Fetches the `wanted` reports as whole events, concatenated in order. None of them may be later than
+    /// event `upto`, and each session may appear only once in `wanted`. Returns `None` if the logger's
+    /// journal has not reached `upto`.
     ///
     /// # Errors
     /// The request failed.
@@ -295,8 +297,8 @@ impl HistoryClient {
         }
     }
 
-    /// The metadata of a snapshot, completely checked, if its log holds the snapshot's position and
-    /// the later position `upto`.
+    /// Fetches and verifies a snapshot's metadata. The logger serves it only if its log contains both the
+    /// snapshot's position and the later position `upto`, which proves that they belong to the same history.
     ///
     /// # Errors
     /// The request failed, or the received bytes are damaged.
@@ -314,7 +316,7 @@ impl HistoryClient {
         if found == seq { Ok(metadata) } else { Err(fault(SnapshotFault::Name { found })) }
     }
 
-    /// The intact records among these numbers, of whatever history.
+    /// Fetches the undamaged records in the range `numbers`, without checking which history they belong to.
     ///
     /// # Errors
     /// The request failed. A logger of an earlier release closes the connection.
@@ -349,11 +351,11 @@ impl HistoryClient {
         Ok(records)
     }
 
-    /// Tells the logger that it has sent this record damaged, so that it checks its file at once.
+    /// Tells the logger that this record arrived corrupt, so that it checks its file immediately.
     fn report_damage(&self, stream: Stream, number: u64) {
         let request = Request::Damaged { is_event: stream == Stream::Events, number };
         if let Ok(mut other) = Self::connect(Peer { address: self.peer, key: self.key }, CONNECT_TIMEOUT) {
-            // Otherwise its scrubber finds the damage in its next pass.
+            // Best effort: if the report is lost, the logger's scrubber finds the damage in its next pass.
             let _ = write_message(&mut other.connection, &request);
         }
     }
@@ -405,7 +407,8 @@ impl RecordSource for PeerSource {
         let attempt = || Some(connect()?.fetch_intact(stream, numbers.clone()));
         match attempt()? {
             Ok(records) => Some(records),
-            // A logger of an earlier release closes the connection each time, and answers other requests.
+            // Retry to detect a logger of an earlier release, which always closes the connection on this
+            // request but answers others. Treat such a logger as having no records.
             Err(_) => match attempt()? {
                 Ok(records) => Some(records),
                 Err(ClientError::Io { source, .. }) if source.kind() == io::ErrorKind::UnexpectedEof => {
@@ -425,8 +428,8 @@ pub struct EventStream {
 }
 
 impl EventStream {
-    /// Waits for the next events: whole, back to back, each padded with zeros to a multiple of eight bytes. The result is
-    /// empty if there was none for some tenths of a second. The events are not checked.
+    /// Waits for the next events: whole, back to back, each padded with zeros to a multiple of eight bytes.
+    /// The result is empty if there was none for some tenths of a second. The events are not checked.
     ///
     /// # Errors
     /// The connection ended, or the logger was silent for too long.
@@ -443,7 +446,7 @@ impl EventStream {
         Ok(buffer)
     }
 
-    /// Tells the logger that it has sent this event damaged, so that it checks its file at once.
+    /// Tells the logger that this event arrived corrupt, so that it checks its file immediately.
     pub fn report_damage(&self, event: Outbound) {
         self.client.report_damage(Stream::Events, event.0);
     }
@@ -455,7 +458,8 @@ impl EventStream {
     }
 }
 
-/// A stream of frames. Each is checked, and follows the one before.
+/// Frames being received from a logger. Each frame's checksum and its hash-chain link to the previous frame
+/// are verified.
 #[derive(Debug)]
 pub struct FrameStream<'a> {
     client: &'a mut HistoryClient,
@@ -508,7 +512,8 @@ impl FrameStream<'_> {
         Ok(Some(&self.buffer[begin..begin + length]))
     }
 
-    /// Reads available bytes. The logger sends nothing behind the last frame.
+    /// Reads whatever is available into the buffer. This cannot consume another reply, because the logger
+    /// sends nothing after the last frame.
     fn fill(&mut self) -> Result<(), ClientError> {
         if self.buffer.len() - self.begin < MAX_MESSAGE_LEN {
             self.buffer.copy_within(self.begin..self.end, 0);
@@ -534,7 +539,7 @@ impl FrameStream<'_> {
 }
 
 impl Drop for FrameStream<'_> {
-    /// Closes the connection if frames are left, which would be read as the next reply.
+    /// Closes the connection if frames remain unread, since they would be mistaken for the next reply.
     fn drop(&mut self) {
         if self.last != self.upto {
             let _ = self.client.connection.stream().shutdown(Shutdown::Both);

@@ -1,5 +1,5 @@
-//! The server of the history protocol: a logger serves its log, events and snapshots, and stores snapshots. The log's files
-//! are only read.
+//! The server of the history protocol: a logger serves its log, events and snapshots, and stores snapshots.
+//! The log's files are only read.
 
 use crate::checkpoint::kept_path;
 use crate::connection::{Connection, IDLE_TIMEOUT};
@@ -24,23 +24,25 @@ use std::time::Duration;
 use wire::{Epoch, Outbound, Position, Seq};
 use zerocopy::FromBytes;
 
-/// After an accepted loss a journal may end with events that are void.
+/// The rejection sent until the event journal is verified. After an operator accepts data loss, the journal
+/// may end with events whose commands are no longer in the log.
 const UNVERIFIED: &str = "it is not known yet whether all events held here are of the present history";
 const NO_JOURNAL: &str = "this logger keeps no journal of events (`events = false`)";
 /// The highest number of connections.
 pub const MAX_CONNECTIONS: usize = 64;
 /// The highest number of sessions in one request for reports.
 pub(crate) const MAX_SESSIONS: usize = 1 << 16;
-/// The most records of one request for intact ones.
+/// The maximum number of records in one `Salvage` request.
 pub(crate) const MAX_SALVAGED: u64 = 1 << 20;
-/// The interval in which the listener checks whether it is to stop.
+/// How often the listener checks whether it should stop.
 const ACCEPT_TIMEOUT: Duration = Duration::from_millis(100);
-/// Bytes of an upload that are read at once.
+/// The size of the read buffer for uploads, in bytes.
 const BLOCK_LEN: usize = 1 << 18;
-/// The intervals in which new events are polled for a follower.
+/// How often the journal is polled for a follower while events are flowing.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(4);
-/// After this number of polls without an event the longer interval begins, and an empty piece is sent.
+/// After this many empty polls, the server switches to `IDLE_POLL_INTERVAL` and sends an empty chunk as a
+/// heartbeat.
 const FAST_POLLS: u32 = 20;
 /// The `nice` value of a connection's thread, so that it does not delay the logger.
 const NICE: i32 = 10;
@@ -49,19 +51,19 @@ const NICE: i32 = 10;
 pub struct HistoryServerSettings {
     /// The cluster, by [`wire::cluster_id`].
     pub cluster: u64,
-    /// The cluster's key. With one, unsealed connections are refused.
+    /// The cluster's key. If set, unencrypted connections are rejected.
     pub key: Option<Key>,
     /// The journal of frames.
     pub log: PathBuf,
     /// The journal of events, if this logger keeps one.
     pub events: Option<PathBuf>,
-    /// The epoch to which the events belong.
+    /// The epoch in which the event journal was verified against the log.
     pub events_epoch: JournalEpoch,
     /// The snapshots. Only this process writes there.
     pub store: SnapshotStore,
     /// The number of retained snapshots.
     pub keep: usize,
-    /// Takes the damage that the server or its clients meet.
+    /// Collects reports of corrupt records found by the server or its clients.
     pub damage: crate::DamageReports,
     /// Called with each stored snapshot, after older ones were removed.
     pub on_stored: Box<dyn Fn(&SnapshotHead) + Send + Sync>,
@@ -71,7 +73,7 @@ pub struct HistoryServerSettings {
 pub struct HistoryServer {
     listener: TcpListener,
     settings: Arc<HistoryServerSettings>,
-    /// The number of refused connections without the right key.
+    /// The number of connections rejected for not having the cluster's key.
     unauthenticated: Arc<AtomicU64>,
 }
 
@@ -82,7 +84,7 @@ impl HistoryServer {
     /// The address is in use, or does not belong to this host.
     pub fn open(address: SocketAddr, settings: HistoryServerSettings) -> io::Result<Self> {
         let listener = TcpListener::bind(address)?;
-        // On Linux this bounds `accept` too.
+        // On Linux, the read timeout also applies to `accept`.
         socket2::SockRef::from(&listener).set_read_timeout(Some(ACCEPT_TIMEOUT))?;
         Ok(Self { listener, settings: Arc::new(settings), unauthenticated: Arc::default() })
     }
@@ -95,7 +97,8 @@ impl HistoryServer {
         self.listener.local_addr()
     }
 
-    /// Serves until `stop` returns true, with one thread for each connection. All of them have ended when this returns.
+    /// Serves until `stop` returns true, with one thread for each connection. All of them have ended when
+    /// this returns.
     ///
     /// # Errors
     /// The listener failed.
@@ -107,8 +110,8 @@ impl HistoryServer {
                 Ok(accepted) => accepted,
                 Err(error) if is_passing(&error) => continue,
                 Err(error) if is_final(&error) => return Err(error),
-                // Descriptors or memory are short. Clients wait until there are some again;
-                // meanwhile connections that have ended give theirs back.
+                // The process is out of file descriptors or memory. Release finished connections and retry,
+                // while clients wait in the backlog.
                 Err(error) => {
                     refused += 1;
                     if refused.is_power_of_two() {
@@ -125,7 +128,7 @@ impl HistoryServer {
             }
         }
         for connection in open {
-            // This fails if the peer has closed it.
+            // Ignore the error: the peer may already have closed the connection.
             let _ = connection.stream.shutdown(Shutdown::Both);
             let _ = connection.thread.join();
         }
@@ -141,7 +144,8 @@ impl HistoryServer {
         if open.len() == MAX_CONNECTIONS {
             tracing::warn!(%peer, "refused: {MAX_CONNECTIONS} connections are open");
             if self.settings.key.is_some() {
-                // The refusal could only be sent after a handshake, which would take too long here.
+                // Close without a reason. Sending one would need a handshake, which would block the accept
+                // loop.
                 return Ok(());
             }
             stream.set_write_timeout(Some(IDLE_TIMEOUT))?;
@@ -151,13 +155,13 @@ impl HistoryServer {
         let (settings, unauthenticated) = (Arc::clone(&self.settings), Arc::clone(&self.unauthenticated));
         let ours = stream.try_clone()?;
         let thread = std::thread::Builder::new().name("history".to_owned()).spawn(move || {
-            // On Linux this applies to the thread alone. It is only an optimisation.
+            // On Linux this lowers the priority of this thread only. It is an optimisation, so ignore errors.
             let _ = rustix::process::setpriority_process(None, NICE);
             let served = Connection::accept(&stream, settings.key.as_ref()).map_err(MessageError::Io);
             match served.and_then(|mut connection| settings.answer(&mut connection, peer)) {
                 Ok(()) => {}
                 Err(MessageError::Io(error)) if ChannelError::from_io(&error).is_some() => {
-                    // Repeated attempts are logged ever more rarely.
+                    // Log only at powers of two, so that repeated attempts do not flood the log.
                     let times = unauthenticated.fetch_add(1, Ordering::Relaxed) + 1;
                     if times.is_power_of_two() {
                         tracing::warn!(%peer, times, "a connection without the right key is refused: {error}");
@@ -165,7 +169,8 @@ impl HistoryServer {
                 }
                 Err(error) => tracing::debug!(%peer, %error, "connection ended"),
             }
-            // The other handle is dropped with the next accepted connection.
+            // Shut down explicitly, because the accept loop keeps its clone of the socket until the next
+            // connection arrives.
             let _ = stream.shutdown(Shutdown::Both);
         })?;
         open.push(OpenConnection { stream: ours, thread });
@@ -282,7 +287,8 @@ impl HistoryServerSettings {
         Ok(connection.write_all(&bytes)?)
     }
 
-    /// Stores the checkpoint of a follower, in place of the former one of its role. Only its readers check it.
+    /// Stores an uploaded checkpoint, replacing the previous one of that role. The logger does not verify it;
+    /// the nodes that fetch it do.
     fn keep_checkpoint(
         &self,
         connection: &mut Connection,
@@ -305,7 +311,7 @@ impl HistoryServerSettings {
         });
         let Err(error) = stored else { return Ok(Reply::Kept) };
         let _ = std::fs::remove_file(&aside);
-        // The client receives the answer only after it has sent everything.
+        // Drain the upload, because the client reads the response only after sending everything.
         io::copy(&mut from, &mut io::sink())?;
         Ok(Reply::Refused(error.to_string()))
     }
@@ -335,13 +341,13 @@ impl HistoryServerSettings {
         Ok(())
     }
 
-    /// Sends events of many sessions, if the journal holds the last of them.
+    /// Serves a `Reports` request, provided that the event journal has reached `upto`.
     fn reports(&self, connection: &mut Connection, upto: Outbound, count: u32) -> Result<(), MessageError> {
         let count = count as usize;
         if count > MAX_SESSIONS {
             let text = format!("{count} sessions are more than {MAX_SESSIONS} at once");
             write_message(connection, &Reply::Refused(text))?;
-            // The bytes behind it are no request.
+            // Close the connection, or the unread ranges would be parsed as the next request.
             return Err(io::Error::from(io::ErrorKind::InvalidInput).into());
         }
         let mut ranges = vec![0; count * size_of::<PackedReportRange>()];
@@ -376,7 +382,8 @@ impl HistoryServerSettings {
     /// Sends events as they are written, until the connection ends.
     fn follow(&self, connection: &mut Connection, from: Outbound) -> Result<(), MessageError> {
         let Some(events) = &self.events else {
-            // Followers then ask the next logger, and still notice when none has the event.
+            // Without a journal, claim that it starts after every event. The follower then tries the next
+            // logger, and can still detect that no logger has the event.
             return write_message(connection, &Reply::Begins(Outbound(u64::MAX)));
         };
         let Some(epoch) = self.events_epoch.epoch() else {
@@ -403,16 +410,17 @@ impl HistoryServerSettings {
                 .next_piece()
                 .inspect_err(|error| self.damage.report_error(Stream::Events, error, from.0))
                 .map_err(io::Error::other)?;
-            // This is checked after the reading, so the piece was in the journal in that epoch.
+            // Check the epoch after reading, which proves that the chunk was in the journal during that
+            // epoch.
             if self.events_epoch.epoch() != Some(epoch) {
-                // Events may have been removed. The client connects again, and finds out whether it has received some of
-                // them.
+                // The journal may have been truncated. Disconnect, so that the client reconnects and finds
+                // out whether it received any of the removed events.
                 return Err(io::Error::from(io::ErrorKind::ConnectionAborted).into());
             }
             if piece.is_empty() {
                 idle_polls += 1;
                 if idle_polls > reported_polls + FAST_POLLS {
-                    // An empty piece also finds out whether the client is still there.
+                    // Send an empty chunk as a heartbeat. The write also detects a disconnected client.
                     connection.write_all(&0_u32.to_le_bytes())?;
                     reported_polls = idle_polls;
                 }
@@ -443,7 +451,8 @@ impl HistoryServerSettings {
         self.store.metadata_bytes(seq).map_err(text)
     }
 
-    /// Stores an uploaded file. A refused one is read to its end first, so that the client receives the answer.
+    /// Stores an uploaded snapshot. A rejected upload is still drained, so that the client gets to read the
+    /// response.
     fn keep(&self, connection: &mut Connection, seq: Seq, length: u64) -> Result<Reply, MessageError> {
         let mut from = Read::take(&mut *connection, length);
         let stored = self.receive(&mut from, seq, length);
@@ -504,7 +513,8 @@ impl HistoryServerSettings {
                 Ok(Some(piece)) => connection.write_all(piece)?,
                 Ok(None) => return Ok(()),
                 Err(error) => {
-                    // The frames are announced already, so the connection must end.
+                    // The frame count has already been sent, so the only way to signal failure is to
+                    // disconnect.
                     tracing::error!(%error, "the log cannot be read for others");
                     self.damage.report_error(Stream::Frames, &error, upto.seq.0 + 1 - history.left());
                     return Err(io::Error::other(error).into());
@@ -514,7 +524,7 @@ impl HistoryServerSettings {
     }
 }
 
-/// The reply for an error of the log.
+/// Converts a failure to read the log into a reply.
 fn refusal(error: HistoryError) -> Reply {
     match error {
         HistoryError::NotHeld { position, why } => Reply::NotHeld(position, why),
@@ -528,8 +538,10 @@ fn refusal(error: HistoryError) -> Reply {
 
 const _: () = assert!(IDLE_TIMEOUT.as_millis() > ACCEPT_TIMEOUT.as_millis());
 
-/// After a power cut, a logger may have to remove events whose causes are lost. It checks that at the beginning of an epoch,
-/// before the history server sends events.
+/// The epoch in which the logger verified its event journal, shared with the history server.
+///
+/// After a power cut, the journal may contain events whose originating commands were lost. The logger removes
+/// those at the start of an epoch, and the server sends no events until that check is done.
 #[derive(Clone, Debug, Default)]
 pub struct JournalEpoch(Arc<AtomicU32>);
 

@@ -1,5 +1,7 @@
-//! Sources of committed history that the stream does not bring, and the one that fetches it from the loggers over TCP, in a
-//! thread that may block.
+//! Fetches snapshots and committed frames that a node cannot get from the live stream.
+//!
+//! [`HistorySource`] is the non-blocking interface. [`HistoryFetcher`] implements it with a background thread
+//! that reads from the loggers over TCP.
 
 use crate::history_client::{ClientError, HistoryClient};
 use crate::snapshot_reader::SnapshotMetadata;
@@ -15,20 +17,22 @@ use wire::{Position, Seq, prelude};
 /// Where the requested history begins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FetchStart {
-    /// With the newest usable snapshot whose position the log holds; without one, with the first frame.
+    /// Start from the newest usable snapshot whose position is in the log, or from the first frame if there
+    /// is none.
     NewestSnapshot,
-    /// Behind the first of these positions that a log holds.
+    /// Start after the first of these positions that a logger has.
     FirstHeld(Vec<Position>),
-    /// Behind this position. If no log holds it any more: with the newest usable snapshot.
+    /// Start after this position. If no logger still has it, start from the newest usable snapshot.
     BehindOrSnapshot(Position),
 }
 
 /// A request for history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryRequest {
-    /// The beginning.
+    /// Where to start fetching.
     pub start: FetchStart,
-    /// The last position. Only logs that hold it are read, so everything belongs to its history.
+    /// The last position to fetch. Only logs that contain it are read, so all fetched data belongs to the
+    /// history that leads to it.
     pub upto: Position,
 }
 
@@ -39,11 +43,11 @@ pub enum Fetched<'a, B = SnapshotMetadata> {
     Pending,
     /// A snapshot to begin with.
     Snapshot(Box<B>),
-    /// The next frame. It remains the next one until it is marked as taken.
+    /// The next frame. Every poll returns it until `advance` is called.
     Frame(&'a [u8]),
-    /// The end. Missing frames must be requested in the stream.
+    /// The fetch has ended. Any frames still missing must be requested on the live stream.
     End,
-    /// No log holds the beginning, although one holds the last position.
+    /// No logger has the requested start position, although at least one has the end position.
     NotHeld,
 }
 
@@ -55,16 +59,16 @@ pub trait HistorySource<B = SnapshotMetadata>: Debug + Send {
     /// The next part of the requested history.
     fn poll(&mut self) -> Fetched<'_, B>;
 
-    /// Marks the last returned frame as taken.
+    /// Consumes the frame that `poll` last returned.
     fn advance(&mut self);
 
-    /// Why this node must stop: the snapshot belongs to another configuration.
+    /// A fatal error that must stop the node: the snapshot was written under a different configuration.
     fn refusal(&self) -> Option<&str> {
         None
     }
 }
 
-/// A source without history. Only the stream brings frames.
+/// An empty source, for nodes that get frames only from the live stream.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoHistorySource;
 
@@ -78,13 +82,13 @@ impl<B> HistorySource<B> for NoHistorySource {
     fn advance(&mut self) {}
 }
 
-/// Bytes of frames in a chunk.
+/// The maximum size of a chunk of frames in bytes.
 const CHUNK_LEN: usize = 1 << 18;
-/// The highest number of chunks that wait for the node.
+/// The maximum number of fetched chunks queued for the node.
 const MAX_WAITING_CHUNKS: usize = 16;
-/// The time to connect to a logger.
+/// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
-/// The interval in which a full channel is tried again.
+/// How long the fetch thread sleeps when the channel to the node is full.
 const RETRY_INTERVAL: Duration = Duration::from_micros(500);
 
 /// Loads snapshots in the fetching thread.
@@ -92,7 +96,8 @@ pub trait SnapshotLoader: Send + 'static {
     /// The content of a loaded snapshot.
     type Snapshot: Send;
 
-    /// The position and the content of the newest usable snapshot that belongs to the history that holds `upto`.
+    /// Loads the newest usable snapshot of the history that leads to `upto`, and returns it with its
+    /// position.
     fn load_newest(&mut self, loggers: &[Peer], upto: Position) -> Option<(Position, Self::Snapshot)>;
 }
 
@@ -101,15 +106,15 @@ pub trait SnapshotLoader: Send + 'static {
 pub struct MetadataLoader {
     /// The cluster, by [`wire::cluster_id`].
     pub cluster: u64,
-    /// Checks whether the node can begin with a snapshot. The error is a reason for people.
+    /// Checks whether the node can start from a snapshot. The error is a human-readable reason.
     pub check: fn(&SnapshotMetadata) -> Result<(), String>,
 }
 
 impl MetadataLoader {
-    /// Starts the thread through which a node catches up with these loggers.
+    /// Starts the fetch thread for `loggers` and returns a catch-up state machine that uses it.
     ///
     /// # Errors
-    /// The system starts no thread.
+    /// The thread cannot be started.
     pub fn catch_up(self, loggers: Vec<Peer>) -> std::io::Result<crate::CatchUp<SnapshotMetadata>> {
         let fetcher = HistoryFetcher::start(self, loggers).map_err(|error| {
             std::io::Error::new(
@@ -153,8 +158,8 @@ impl MetadataLoader {
     }
 }
 
-/// The loggers that accept a connection, in their order. They are tried in parallel, so that all unreachable ones together
-/// cost one timeout.
+/// The loggers that accept a connection, in their order. They are tried in parallel, so that all unreachable
+/// ones together cost one timeout.
 fn reachable_loggers(loggers: &[Peer]) -> Vec<Peer> {
     let is_reachable = |logger: &Peer| match HistoryClient::connect(*logger, CONNECT_TIMEOUT) {
         Ok(_) => true,
@@ -171,7 +176,7 @@ fn reachable_loggers(loggers: &[Peer]) -> Vec<Peer> {
     })
 }
 
-/// The snapshots of all loggers up to a number, the newest first.
+/// Lists all loggers' snapshots taken at or before `upto`, newest first.
 fn available_snapshots(loggers: &[Peer], upto: Seq) -> Vec<(Seq, Peer)> {
     let mut snapshots = Vec::new();
     for logger in loggers {
@@ -182,12 +187,12 @@ fn available_snapshots(loggers: &[Peer], upto: Seq) -> Vec<(Seq, Peer)> {
         }
     }
     snapshots.retain(|(seq, _)| *seq <= upto);
-    // Equal numbers keep the order of the loggers.
+    // The sort is stable, so copies of the same snapshot stay in logger order.
     snapshots.sort_by_key(|(seq, _)| Reverse(*seq));
     snapshots
 }
 
-/// A part of the answer to a request.
+/// A message from the fetch thread to the node.
 #[derive(Debug)]
 enum Piece<B> {
     Snapshot(Box<B>),
@@ -201,7 +206,7 @@ enum Piece<B> {
 #[derive(Debug)]
 struct Cancelled;
 
-/// The node's side of the fetching thread.
+/// The node's non-blocking handle to the thread that fetches history from the loggers.
 pub struct HistoryFetcher<B> {
     sender: Sender<(u64, HistoryRequest)>,
     pieces: Receiver<(u64, Piece<B>)>,
@@ -229,7 +234,7 @@ impl<B> Debug for HistoryFetcher<B> {
     }
 }
 
-/// The thread's side.
+/// The state of the background thread that serves a `HistoryFetcher`.
 struct FetchThread<F: SnapshotLoader> {
     loader: F,
     loggers: Vec<Peer>,
@@ -237,7 +242,7 @@ struct FetchThread<F: SnapshotLoader> {
     reachable: Vec<Peer>,
     pieces: SyncSender<(u64, Piece<F::Snapshot>)>,
     latest: Arc<AtomicU64>,
-    /// The number of the request.
+    /// The id of the request being served. The request is cancelled once `latest` differs.
     request: u64,
 }
 
@@ -250,7 +255,7 @@ impl<B: Send + 'static> HistoryFetcher<B> {
         Self::start_within(None, loader, loggers)
     }
 
-    /// The same; the thread's log messages belong to this span.
+    /// Like [`Self::start`], but the thread logs within `span`.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -291,7 +296,7 @@ impl<B: Send + 'static> HistoryFetcher<B> {
         self.latest.store(self.request, Ordering::Release);
         self.frames.clear();
         self.consumed = 0;
-        // Without the thread nothing is found.
+        // If the fetch thread has exited, end the request immediately with no data.
         let gone = self.sender.send((self.request, request)).is_err();
         self.outcome = gone.then_some(Outcome::Ended);
     }
@@ -338,7 +343,7 @@ impl HistorySource for HistoryFetcher<SnapshotMetadata> {
     }
 }
 
-/// The length of the first of some checked frames.
+/// The length of the first frame in `frames`, which have already been validated.
 fn first_length(frames: &[u8]) -> usize {
     prelude::peek(frames).map_or(frames.len(), |prelude| usize::from(prelude.length))
 }
@@ -369,7 +374,7 @@ impl<F: SnapshotLoader> FetchThread<F> {
         self.send(end)
     }
 
-    /// Sends the newest snapshot behind a position, and returns its position.
+    /// Sends the newest snapshot to the node if it is later than `behind`, and returns its position.
     fn send_snapshot(&mut self, behind: Position, upto: Position) -> Result<Option<Position>, Cancelled> {
         let loaded = self.loader.load_newest(&self.reachable, upto);
         let Some((at, snapshot)) = loaded.filter(|(at, _)| at.seq > behind.seq) else { return Ok(None) };
@@ -377,7 +382,8 @@ impl<F: SnapshotLoader> FetchThread<F> {
         Ok(Some(at))
     }
 
-    /// Sends all frames, from one logger after the other. The result is [`Piece::NotHeld`] only if there was none.
+    /// Sends the frames up to `upto` to the node, continuing with the next logger when one fails. Returns
+    /// [`Piece::NotHeld`] only if no frame was sent.
     fn send_frames(&self, mut after: Vec<Position>, upto: Position) -> Result<Piece<F::Snapshot>, Cancelled> {
         let (mut is_not_held, mut has_sent) = (false, false);
         for logger in &self.reachable {
@@ -395,11 +401,13 @@ impl<F: SnapshotLoader> FetchThread<F> {
             }
             has_sent |= after != from;
         }
-        // After received frames the node sends another request, since a snapshot must not follow them.
+        // Once frames have been sent, a snapshot must not follow in the same request. Report `End` instead of
+        // `NotHeld`, and let the node issue a new request.
         Ok(if is_not_held && !has_sent { Piece::NotHeld } else { Piece::End })
     }
 
-    /// Sends the frames behind the first position that the logger's log holds. `after` then is the last sent position.
+    /// Sends one logger's frames to the node, resuming from the first position in `after` that the logger
+    /// has. Replaces `after` with the position of the last frame sent.
     fn send_frames_of(
         &self,
         logger: Peer,
@@ -437,7 +445,7 @@ impl<F: SnapshotLoader> FetchThread<F> {
         Err(FetchError::NotHeld)
     }
 
-    /// Sends a piece, and waits until there is room.
+    /// Sends `piece` to the node, blocking while the channel is full unless the request is cancelled.
     fn send(&self, piece: Piece<F::Snapshot>) -> Result<(), Cancelled> {
         let mut piece = (self.request, piece);
         loop {
@@ -458,7 +466,7 @@ impl<F: SnapshotLoader> FetchThread<F> {
 #[derive(Debug)]
 enum FetchError {
     Client(ClientError),
-    /// The log holds the last position, and none of the first ones.
+    /// The log contains the end position but none of the candidate start positions.
     NotHeld,
     Cancelled,
 }

@@ -1,26 +1,35 @@
-//! Snapshot files, their transfer and that of the log over TCP, and the way in which every node catches up with the stream.
+//! Snapshot files, the TCP protocol that transfers snapshots and the log, and the catch-up logic that every
+//! node uses.
 //!
-//! `docs/internals/snapshot.md` describes the format byte by byte. A file is a [`SnapshotHead`], the state of all gateway streams for
-//! sequencers (*ledger*), the configuration for gateways (*definitions*), and the state of an engine. This crate does not
-//! interpret these sections. Everything before the engine's state can be read alone, as [`SnapshotMetadata`].
+//! `docs/internals/snapshot.md` describes the format byte by byte. A file consists of a [`SnapshotHead`] and
+//! three sections, which this crate does not interpret: the sequencer's state of all gateway streams (called
+//! *ledger*, unrelated to the ledger of accounts), the gateways' reference data (*definitions*), and the
+//! engine's state. Everything before the engine's state can be read on its own, as [`SnapshotMetadata`].
 //!
-//! - [`SnapshotStore`] is a directory of snapshots. [`SnapshotFileWriter`] and [`SnapshotReader`] are the format itself.
+//! - [`SnapshotStore`] is a directory of snapshots. [`SnapshotFileWriter`] and [`SnapshotReader`] implement
+//!   the file format.
 //! - [`HistoryServer`] runs in each logger; [`HistoryClient`] fetches snapshots, frames and events from it.
-//! - [`CatchUp`] decides when a node leaves the stream, what it requests, and when it returns. It takes history from a
-//!   [`HistorySource`]. [`HistoryFetcher`] is the one over TCP, with a thread that may block.
-//! - [`ReportSource`] and [`ReportFetcher`] do the same for missed reports of clients, [`EventSource`] and [`EventFetcher`] for all
-//!   events.
-//! - A checkpoint ([`encode_checkpoint`]) is the same for nodes that follow the events. Each logger keeps the last one of each role.
+//! - [`CatchUp`] decides when a node leaves the live stream, what it fetches, and when it rejoins. It reads
+//!   from a [`HistorySource`]. [`HistoryFetcher`] implements that trait over TCP, on a background thread.
+//! - [`ReportSource`] and [`ReportFetcher`] fetch reports that clients missed. [`EventSource`] and
+//!   [`EventFetcher`] fetch the complete event stream.
+//! - A checkpoint ([`encode_checkpoint`]) is the equivalent of a snapshot for nodes that build their state
+//!   from events. Each logger stores the latest checkpoint of each role.
 //!
 //! Invariants:
-//! - A snapshot is only published when it is complete and synced, and only used after every byte of it was checked.
-//! - A damaged snapshot costs time, never history: the reader takes the one before, and the error says which file is damaged.
-//! - The history server only reads the log's files, so that it never delays the logger.
-//! - [`CatchUp`] fetches only committed frames, so that they belong to every later history.
+//!
+//! - A snapshot is published only when it is complete and synced, and used only after every byte has been
+//!   verified.
+//! - A damaged snapshot slows recovery but loses no history: the reader falls back to the previous snapshot,
+//!   and the error names the damaged file.
+//! - The history server only reads the log's files, so it never delays the logger.
+//! - [`CatchUp`] fetches committed frames, which no later leader can truncate. Only candidates and loggers
+//!   also fetch the frames that a new epoch adopts.
 //!
 //! # Decisions
 //!
-//! - Every node begins with a snapshot, once it is known who leads: only then is it certain that the snapshot belongs to that history.
+//! - A node loads its initial snapshot only once it knows the leader. Until then it cannot verify that the
+//!   snapshot belongs to the leader's history.
 
 #![forbid(unsafe_code)]
 

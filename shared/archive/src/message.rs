@@ -1,5 +1,5 @@
-//! The messages of the history protocol over TCP: requests and replies. Each is a length and a control message; some are
-//! followed by raw bytes.
+//! The messages of the history protocol over TCP: requests and replies. Each is a length and a control
+//! message; some are followed by raw bytes.
 
 use cluster::Role;
 use cluster::control::{ControlError, decode_within, encode_within};
@@ -13,7 +13,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The longest message, in bytes.
 pub(crate) const MAX_LEN: usize = 4_096;
-/// The longest silence of a logger while it checks and syncs an uploaded snapshot.
+/// How long a client waits for the logger to verify and sync an upload.
 pub(crate) const UPLOAD_CHECK_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A request.
@@ -25,11 +25,12 @@ pub(crate) enum Request {
     Snapshot(Seq),
     /// Uploads a snapshot. A file of this length follows.
     Keep { seq: Seq, length: u64 },
-    /// Fetches the frames behind `after` up to `upto`.
+    /// Fetches the frames from `after` (exclusive) to `upto` (inclusive).
     Log { after: Position, upto: Position },
     /// Asks for the last synced event.
     Events,
-    /// Fetches events of `count` sessions, none of them behind `upto`. As many [`PackedReportRange`]s follow.
+    /// Fetches the reports of `count` sessions, none later than event `upto`. The request is followed by
+    /// `count` [`PackedReportRange`]s.
     Reports { upto: Outbound, count: u32 },
     /// Fetches the metadata of a snapshot, if the log holds its position and `upto`.
     Beginning { seq: Seq, upto: Position },
@@ -39,9 +40,10 @@ pub(crate) enum Request {
     KeepCheckpoint { role: Role, length: u64 },
     /// Fetches the last checkpoint that a node of this role has uploaded.
     Checkpoint(Role),
-    /// Fetches the intact frames, or events, among these numbers, whatever their history and whatever damage lies between them.
+    /// Fetches the undamaged frames or events in `first..=last`. The logger skips corrupt records and does
+    /// not check which history the others belong to.
     Salvage { are_events: bool, first: u64, last: u64 },
-    /// The logger has sent this frame, or event, damaged. There is no reply.
+    /// Tells the logger that a frame or event it sent was corrupt. There is no reply.
     Damaged { is_event: bool, number: u64 },
 }
 
@@ -50,29 +52,29 @@ pub(crate) enum Request {
 pub(crate) enum Reply {
     /// The snapshots, the newest last.
     Snapshots(Vec<SnapshotEntry>),
-    /// Bytes of this number follow.
+    /// This many raw bytes follow.
     Bytes(u64),
     /// The uploaded snapshot is checked and synced, or the uploaded checkpoint is synced.
     Kept,
-    /// Frames of this number follow, as they are stored in the log.
+    /// This many frames follow, in the log's on-disk format.
     Frames(u64),
-    /// The last event.
+    /// The number of the last event in the logger's journal.
     Events(Outbound),
     /// The request was refused for this reason.
     Refused(String),
-    /// The log does not hold this position. The text says what it holds.
+    /// The log does not contain this position. The string describes what it contains instead.
     NotHeld(Position, String),
-    /// Events follow until the connection ends. Each piece is a length of four bytes and whole events. An empty piece means
-    /// that there was no event for a while.
+    /// Events follow until the connection ends. Each piece is a length of four bytes and whole events. An
+    /// empty piece means that there was no event for a while.
     Following,
-    /// The journal of events begins later, with this event.
+    /// The event journal starts at this event, which is later than the requested one.
     Begins(Outbound),
 }
 
 /// A snapshot of a logger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotEntry {
-    /// The number of its last command.
+    /// The sequence number of the last command that the snapshot includes.
     pub seq: Seq,
     /// The position of its last command.
     pub position: Position,
@@ -80,7 +82,7 @@ pub struct SnapshotEntry {
     pub length: u64,
 }
 
-/// A range of a session's reports, as it is sent.
+/// The wire encoding of a `ReportRange`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct PackedReportRange {

@@ -1,4 +1,4 @@
-//! Fetches missed reports of sessions from the loggers' journals of events, in a thread that may block.
+//! Fetches the reports that client sessions missed from the loggers' event journals, on a background thread.
 
 use crate::history_client::{ClientError, HistoryClient};
 use crate::history_server::MAX_SESSIONS;
@@ -10,11 +10,11 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 use wire::{Outbound, SessionId, prelude};
 
-/// The time to connect to a logger.
+/// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
-/// The interval before the next logger is asked.
+/// The delay before a failed request is retried at the next logger.
 const RETRY_INTERVAL: Duration = Duration::from_millis(2);
-/// A warning is logged after each so many failures.
+/// One message is logged per this many consecutive failures.
 const FAILURES_PER_WARNING: u32 = 1_000;
 
 /// The fetched reports of a session.
@@ -28,7 +28,7 @@ pub struct FetchedReports {
 
 /// A source of missed reports. Its methods do not block.
 pub trait ReportSource: Debug + Send {
-    /// Requests reports, none of them behind `upto`.
+    /// Requests a range of one session's reports. None of them may be later than event `upto`.
     fn request(&mut self, wanted: ReportRange, upto: Outbound);
 
     /// The next fetched reports. Their order may differ from that of the requests.
@@ -47,7 +47,7 @@ impl ReportSource for NoReportSource {
     }
 }
 
-/// The node's side of the fetching thread.
+/// The node's non-blocking handle to the thread that fetches reports from the loggers.
 #[derive(Debug)]
 pub struct ReportFetcher {
     requests: Sender<(ReportRange, Outbound)>,
@@ -71,7 +71,7 @@ impl ReportFetcher {
 
 impl ReportSource for ReportFetcher {
     fn request(&mut self, wanted: ReportRange, upto: Outbound) {
-        // Without the thread nothing is found.
+        // If the fetch thread has exited, the request is never answered.
         let _ = self.requests.send((wanted, upto));
     }
 
@@ -80,7 +80,7 @@ impl ReportSource for ReportFetcher {
     }
 }
 
-/// The thread's side.
+/// The state of the background thread that serves a `ReportFetcher`.
 struct ReportThread {
     loggers: Vec<Peer>,
     wanted: Receiver<(ReportRange, Outbound)>,
@@ -89,8 +89,8 @@ struct ReportThread {
 }
 
 impl ReportThread {
-    /// Runs until the node's side is dropped. Waiting requests are sent together, since thousands of clients may return at
-    /// once after the failure of a gateway.
+    /// Serves requests until the `ReportFetcher` is dropped. Requests are batched, because thousands of
+    /// clients may reconnect at once after a gateway fails.
     fn run(mut self) {
         let (mut logger, mut fruitless) = (0, 0_u32);
         loop {
@@ -169,7 +169,8 @@ impl ReportThread {
         responses.fold(found, |best, other| if other.len() > best.len() { other } else { best })
     }
 
-    /// Distributes the events to the sessions. An error means that the node's side was dropped.
+    /// Splits the fetched events by session and sends them to the node. Fails if the `ReportFetcher` was
+    /// dropped.
     fn hand_over(&self, batch: &[(ReportRange, Outbound)], found: &[u8]) -> Result<(), ()> {
         let mut of: BTreeMap<SessionId, Vec<u8>> = BTreeMap::new();
         for event in events(found) {

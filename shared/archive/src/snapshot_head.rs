@@ -9,12 +9,13 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 pub const HEAD_LEN: usize = size_of::<Layout>();
 /// The version of the format that this build writes.
 pub const VERSION: u32 = 2;
-/// The oldest version that it reads. Its files have no definitions.
+/// The oldest format version that this build reads. Such files have no definitions section.
 pub const OLDEST_VERSION: u32 = 1;
-/// The longest uncompressed ledger in bytes. It has room for every possible gateway.
+/// The maximum uncompressed size of the ledger section (the sequencer's stream state) in bytes. It is enough
+/// for every possible gateway.
 pub const MAX_LEDGER_LEN: u64 = 2 << 20;
-/// The longest uncompressed definitions in bytes. They have room for the highest configurable numbers of instruments,
-/// accounts and sessions.
+/// The maximum uncompressed size of the definitions section in bytes. It is enough for the highest
+/// configurable numbers of instruments, accounts and sessions.
 pub const MAX_DEFINITIONS_LEN: u64 = 512 << 20;
 const MAGIC: [u8; 8] = *b"LSSNAP\r\n";
 const HASH_AT: usize = HEAD_LEN - 32;
@@ -32,7 +33,7 @@ pub struct SnapshotInfo {
     pub position: Position,
     /// The active rules version.
     pub rules: Rules,
-    /// The timestamp of that command.
+    /// The timestamp of the last executed command.
     pub timestamp: Nanos,
     /// The number of the next event.
     pub outbound: Outbound,
@@ -61,7 +62,7 @@ pub struct SnapshotHead {
     pub definitions_len: u64,
     /// Compressed bytes of the state.
     pub state_len: u64,
-    /// BLAKE3 of everything behind the head.
+    /// BLAKE3 of everything after the header.
     pub body_hash: [u8; 32],
     /// BLAKE3 of the compressed ledger and definitions; zeros in version 1.
     pub metadata_hash: [u8; 32],

@@ -10,10 +10,11 @@ use twox_hash::XxHash3_64;
 use wire::Digest;
 use zstd::stream::read::Decoder;
 
-/// Bytes that are read and hashed at once.
+/// The buffer size for reading and hashing, in bytes.
 const BLOCK_LEN: usize = 1 << 16;
 
-/// The part of a snapshot before its state: head, ledger and definitions. Sequencers and gateways begin with it.
+/// The part of a snapshot before its state: head, ledger and definitions. Sequencers and gateways begin with
+/// it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotMetadata {
     head: SnapshotHead,
@@ -71,7 +72,8 @@ impl<R: Read> Read for Hashed<R> {
 }
 
 impl<R: Read> SnapshotReader<R> {
-    /// Reads the metadata. In version 1 it is only checked at the end of the state, since one hash covers both.
+    /// Reads and verifies the metadata. A version 1 file has one hash for metadata and state, so its metadata
+    /// is verified only once the state has been read.
     pub fn open(from: R) -> Result<Self, SnapshotFault> {
         let (front, body) = open(from)?;
         Ok(Self { front, body })
@@ -95,8 +97,8 @@ impl<R: Read> SnapshotReader<R> {
         &self.front.definitions
     }
 
-    /// The state, for an engine. The reader returns an error at its end if anything in the file is damaged; see also
-    /// [`StateReader::finish`].
+    /// The state, for an engine. The reader returns an error at its end if anything in the file is damaged;
+    /// see also [`StateReader::finish`].
     pub fn state(self) -> Result<StateReader<R>, SnapshotFault> {
         let left = self.front.head.state_len;
         let decoder = Decoder::with_buffer(BufReader::with_capacity(BLOCK_LEN, self.body.take(left)))?;
@@ -115,7 +117,7 @@ impl<R: Read> SnapshotReader<R> {
         self.verify_into(io::sink())
     }
 
-    /// The same; the uncompressed state is written to `to`.
+    /// Verifies the whole file while writing the uncompressed state to `to`.
     pub(crate) fn verify_into(self, mut to: impl Write) -> Result<SnapshotHead, SnapshotFault> {
         let head = self.front.head;
         let mut state = self.state()?;
@@ -148,7 +150,7 @@ impl<R: Read> Read for CheckedDecoder<R> {
         if self.whole || bytes.is_empty() {
             return Ok(0);
         }
-        // An error is repeated.
+        // After an error the decoder is gone, so every later read fails too.
         let from = self.from.as_mut().ok_or(SnapshotFault::Body)?;
         let need = self.need.state_bytes;
         let read = match from.read(bytes) {
@@ -161,7 +163,7 @@ impl<R: Read> Read for CheckedDecoder<R> {
         self.digest.write(&bytes[..read]);
         self.bytes += read as u64;
         if self.bytes > need || (read == 0 && self.bytes < need) {
-            // Damage is reported before a wrong length.
+            // Verify the body hash first, so that corruption is not misreported as a wrong length.
             self.check_body()?;
             return Err(SnapshotFault::Unpacked { section: "state", have: self.bytes, need }.into());
         }
@@ -173,7 +175,7 @@ impl<R: Read> Read for CheckedDecoder<R> {
 }
 
 impl<R: Read> CheckedDecoder<R> {
-    /// Checks that nothing follows the state, and the hashes.
+    /// Verifies the body hash and the state digest, and that no data follows the state.
     fn check(&mut self) -> Result<(), SnapshotFault> {
         let more = self.from.as_mut().map(|from| from.read(&mut [0; 1])).transpose();
         self.check_body()?;
@@ -220,7 +222,8 @@ impl<R: Read> CheckedDecoder<R> {
 }
 
 impl<R: Read> StateReader<R> {
-    /// Ends the reading. It is an error if the state continues, or if anything in the file is damaged.
+    /// Completes verification. Fails if the caller left part of the state unread, or if any part of the file
+    /// is damaged.
     pub fn finish(mut self) -> Result<(), SnapshotFault> {
         let read = self.from.get_ref().bytes - self.from.buffer().len() as u64;
         let left = io::copy(&mut self.from, &mut io::sink()).map_err(SnapshotFault::of_io)?;
@@ -243,7 +246,7 @@ pub fn verify(file: &Path) -> Result<SnapshotHead, SnapshotError> {
     verify_into(file, io::sink())
 }
 
-/// The same; the uncompressed state is written to `to`.
+/// Verifies a whole file while writing its uncompressed state to `to`.
 pub(crate) fn verify_into(file: &Path, to: impl Write) -> Result<SnapshotHead, SnapshotError> {
     let open = File::open(file).map_err(io_at("open", file))?;
     SnapshotReader::open(open)
@@ -302,7 +305,8 @@ fn unpacking(section: &'static str, error: io::Error) -> SnapshotFault {
     }
 }
 
-/// Decompresses a small section. The head limits `need`.
+/// Decompresses a section in memory. `need` is its expected size, which `SnapshotHead::parse` has already
+/// bounded.
 fn unpack(section: &'static str, packed: &[u8], need: u64) -> Result<Vec<u8>, SnapshotFault> {
     let room = usize::try_from(need).expect("a head bounds it");
     let bytes = zstd::bulk::decompress(packed, room).map_err(|error| unpacking(section, error))?;

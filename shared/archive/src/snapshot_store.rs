@@ -20,8 +20,8 @@ pub struct SnapshotStore {
 }
 
 impl SnapshotStore {
-    /// Creates the directory if it is missing, and removes incomplete files of an earlier process. Only one process may
-    /// write to a directory, and opens it once.
+    /// Creates the directory if it is missing, and removes incomplete files of an earlier process. Only one
+    /// process may write to a directory, and opens it once.
     pub fn open(dir: &Path) -> Result<Self, SnapshotError> {
         std::fs::create_dir_all(dir).map_err(io_at("create the directory", dir))?;
         let store = Self::open_read_only(dir);
@@ -44,7 +44,8 @@ impl SnapshotStore {
         Ok(())
     }
 
-    /// A directory to which another process may write. It may be missing, and is not changed.
+    /// Opens the store without creating or cleaning its directory, so another process may be writing to it.
+    /// The directory need not exist.
     #[must_use]
     pub fn open_read_only(dir: &Path) -> Self {
         Self { dir: dir.to_path_buf() }
@@ -118,7 +119,8 @@ impl SnapshotStore {
         self.read(seq)?.verify().map_err(|fault| fault.in_file(&self.path(seq)))
     }
 
-    /// The newest snapshot that `open` accepts. `report` is called with each refused one and the reason.
+    /// Tries `open` on each snapshot, newest first, and returns the first success. Each failure is passed to
+    /// `report`.
     pub fn newest<T, E>(
         &self,
         report: &mut dyn FnMut(Seq, &E),
@@ -144,8 +146,8 @@ impl SnapshotStore {
         })
     }
 
-    /// Removes all snapshots before the newest `keep` (at least one), and returns their numbers. Damaged heads do not count,
-    /// so a damaged file never replaces a good one.
+    /// Deletes all snapshots older than the newest `keep` (at least one) and returns their sequence numbers.
+    /// Files with a damaged header do not count towards `keep`, so they cannot displace a good snapshot.
     pub fn retire(&self, keep: usize) -> Result<Vec<Seq>, SnapshotError> {
         let mut kept = 0;
         let mut gone = Vec::new();
@@ -171,7 +173,8 @@ impl SnapshotStore {
         Ok(bytes)
     }
 
-    /// Begins an unpublished snapshot with its ledger and definitions. The state is then written to the result.
+    /// Creates a temporary snapshot file and writes its ledger and definitions sections. The caller writes
+    /// the state to the returned draft.
     pub fn begin(
         &self,
         about: SnapshotInfo,
@@ -225,7 +228,7 @@ fn fits(head: &SnapshotHead, seq: Seq, have: u64) -> Result<(), SnapshotFault> {
     if have == need { Ok(()) } else { Err(SnapshotFault::Length { have, need }) }
 }
 
-/// A file without its final name. It is removed when this is dropped.
+/// A snapshot file that still has its temporary name. It is deleted on drop unless it was published.
 #[derive(Debug)]
 pub struct UnpublishedFile {
     path: PathBuf,
@@ -257,13 +260,13 @@ impl UnpublishedFile {
 impl Drop for UnpublishedFile {
     fn drop(&mut self) {
         if !self.is_shown {
-            // A remaining file is removed when the store is opened again.
+            // If this fails, the next `SnapshotStore::open` deletes the file.
             let _ = std::fs::remove_file(&self.path);
         }
     }
 }
 
-/// A new snapshot of the store. Its state is [`Write`]n to this.
+/// A snapshot being created. [`Write`] the engine's state to it.
 pub struct SnapshotDraft {
     to: SnapshotFileWriter<File>,
     aside: UnpublishedFile,
@@ -302,7 +305,7 @@ impl Write for SnapshotDraft {
     }
 }
 
-/// A snapshot file from another node. Its bytes are [`Write`]n to this.
+/// A snapshot being received from another node. [`Write`] the file's bytes to it.
 #[derive(Debug)]
 pub struct SnapshotUpload {
     aside: UnpublishedFile,
@@ -323,7 +326,8 @@ impl SnapshotUpload {
         self.publish_with(io::sink())
     }
 
-    /// The same with pauses, for threads next to others with real-time priority.
+    /// Like [`Self::publish`], but pauses during verification. Use it on threads that run alongside real-time
+    /// threads.
     pub fn publish_throttled(self) -> Result<SnapshotHead, SnapshotError> {
         self.publish_with(ThrottledWriter::new(io::sink()))
     }

@@ -1,4 +1,5 @@
-//! Writes snapshots: the ledger and the definitions, then the state, and at the end the head before them.
+//! Writes snapshot files. The ledger, definitions and state sections are written in that order. The header is
+//! filled in last, once their lengths and hashes are known.
 
 use crate::snapshot_head::{HEAD_LEN, SnapshotHead, SnapshotInfo, VERSION};
 use std::hash::Hasher;
@@ -7,15 +8,16 @@ use twox_hash::XxHash3_64;
 use wire::Digest;
 use zstd::stream::write::Encoder;
 
-/// This level is fast. It reduces a state to a third, and higher ones to little less.
+/// A fast zstd level. It shrinks the state to about a third, and higher levels gain little.
 const COMPRESSION_LEVEL: i32 = 1;
 /// Bytes that are buffered before they are hashed and compressed.
 const BLOCK_LEN: usize = 1 << 16;
 
-/// Writes a snapshot into `W`, which must be empty. The state is [`Write`]n to this, and `finish` adds the head.
+/// Writes a snapshot into `W`, which must be empty. [`Write`] the state to this writer, then call `finish` to
+/// add the header.
 pub struct SnapshotFileWriter<W: Write> {
     state: BufWriter<HashedEncoder<W>>,
-    /// The known part of the head.
+    /// The header fields known so far. `finish` fills in the rest.
     head: SnapshotHead,
 }
 

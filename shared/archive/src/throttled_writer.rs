@@ -1,18 +1,19 @@
-//! A writer that pauses regularly, for threads that compute for a long time next to threads with real-time priority.
+//! A writer that sleeps at regular intervals, for long CPU-bound work that runs alongside real-time threads.
 //!
-//! Without pauses, the kernel first gives such a thread no time, and then 50 ms at once, in which the real-time threads
-//! stand still.
+//! Without the pauses, the kernel first starves the worker and then runs it for 50 ms at a stretch, which
+//! stalls the real-time threads.
 
 use std::io::{self, Write};
 use std::time::Duration;
 
-/// Bytes between two pauses. They are compressed or decompressed, and hashed, within a millisecond.
+/// The number of bytes written between pauses. Compressing or decompressing and hashing this much takes under
+/// a millisecond.
 const BYTES_PER_PAUSE: usize = 1 << 17;
 
 /// The duration of a pause.
 const PAUSE: Duration = Duration::from_micros(500);
 
-/// Forwards written bytes, and pauses after each portion.
+/// Forwards writes to `W`, pausing briefly after every 128 KiB.
 #[derive(Debug)]
 pub struct ThrottledWriter<W, P = fn()> {
     to: W,

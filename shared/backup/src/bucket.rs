@@ -1,4 +1,4 @@
-//! A backup in a bucket.
+//! The S3 storage backend for backups.
 
 use super::place::{Place, StoredFile};
 use anyhow::{Context, anyhow};
@@ -11,9 +11,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 
-/// Longer files travel in parts of this length, so that no request runs into its time limit. S3 allows 10,000 parts.
+/// Larger files are transferred in parts of this size, so that no request times out. S3 allows 10,000 parts.
 const PART_LEN: u64 = 16 << 20;
-/// The pauses in seconds before a request is repeated, beyond the few quick attempts of the store's client.
+/// The retry backoff in seconds. It applies after the `object_store` client has used up its own few quick
+/// retries.
 const PAUSES: [u64; 10] = [1, 2, 4, 8, 15, 15, 15, 15, 30, 30];
 
 pub(super) struct Bucket {
@@ -21,7 +22,8 @@ pub(super) struct Bucket {
     store: Arc<dyn ObjectStore>,
     root: object_store::path::Path,
     runtime: Runtime,
-    /// Whether a request has succeeded. Until then, a store that cannot be reached is more likely a wrong address than an outage.
+    /// Whether any request has succeeded. Until one has, connection errors are not retried, because a wrong
+    /// address is more likely than an outage.
     has_answered: Cell<bool>,
 }
 
@@ -42,7 +44,7 @@ impl Bucket {
         within.split('/').fold(self.root.clone(), |path, part| path.join(part))
     }
 
-    /// Sends a request until it succeeds, for about two minutes if the store is busy or away.
+    /// Sends a request, retrying for about two minutes if the store is overloaded or unreachable.
     fn request<T, F: Future<Output = object_store::Result<T>>>(
         &self,
         request: impl Fn() -> F,
@@ -74,7 +76,8 @@ impl Bucket {
         let length = self.request(|| self.store.head(path))?.size;
         let mut file = File::create(to)?;
         if length <= PART_LEN {
-            // In one request, since short files may be replaced meanwhile.
+            // Read a small file in one request, without a range, because it may have been replaced since its
+            // size was read.
             return Ok(
                 file.write_all(&self.request(|| async { self.store.get(path).await?.bytes().await })?)?
             );
@@ -104,7 +107,8 @@ impl Bucket {
             anyhow::Ok(upload.complete().await.map(drop)?)
         });
         if sent.is_err() {
-            // The store charges for parts that are left. The first error is the one to report.
+            // Abort the upload, because the store charges for orphaned parts. Report the original error even
+            // if the abort fails.
             let _ = self.runtime.block_on(upload.abort());
         }
         sent
@@ -124,7 +128,7 @@ impl Bucket {
     }
 }
 
-/// The status with which the store has answered. The client's error has it only in its text.
+/// Extracts the HTTP status from an error. `object_store` exposes it only in the message text.
 fn status(error: &object_store::Error) -> Option<u16> {
     error.to_string().split_once("status code: ")?.1.get(..3)?.parse().ok()
 }

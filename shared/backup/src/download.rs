@@ -1,4 +1,4 @@
-//! A local copy of a backup in a bucket. A copy that was interrupted is continued.
+//! Downloads a backup from a bucket to the local disk. An interrupted download can be resumed.
 
 use crate::place::{self, Place, StoredFile};
 use crate::segments::{EXTENT, SEALS};
@@ -7,12 +7,13 @@ use anyhow::{Context, ensure};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-/// The folder in the cluster's data directory.
+/// The download folder, inside the cluster's data directory.
 const FOLDER: &str = "restore-download";
-/// A folder in it, which notes for each complete file where it came from.
+/// The subfolder that records the URL and version of each fully downloaded file, so that a resumed download
+/// can skip it.
 const SOURCES: &str = "sources";
 
-/// A complete copy. It is removed on drop.
+/// A fully downloaded backup. Its directory is deleted on drop.
 #[derive(Debug)]
 pub struct Download {
     path: PathBuf,
@@ -21,10 +22,12 @@ pub struct Download {
 }
 
 impl Download {
-    /// Copies a backup into the data directory of a cluster. If that cannot be written, the copy is a temporary one.
+    /// Downloads the backup at `url` into the cluster's data directory, or into a temporary directory if
+    /// `data` is not writable.
     ///
     /// # Errors
-    /// The place has no backup or cannot be read, or the disk is full. What has arrived in the data directory stays there.
+    /// `url` has no backup or cannot be read, or the disk is full. Files already downloaded into the data
+    /// directory are kept for the next attempt.
     pub fn of(url: &str, data: &Path) -> anyhow::Result<Self> {
         let place = place::open(url)?;
         let is_kept = data.is_dir() && std::fs::create_dir_all(data.join(FOLDER)).is_ok();
@@ -62,7 +65,8 @@ fn copy(place: &dyn Place, url: &str, folder: &str, root: &Path) -> anyhow::Resu
     let listed = place.list(folder)?;
     ensure!(folder != LOG || !listed.is_empty(), "{url} has no backup");
     std::fs::create_dir_all(&to).with_context(|| format!("cannot create {}", to.display()))?;
-    // A backup may be running. These two must not speak of segments that are written after the list below.
+    // A backup may be running concurrently. Download the seals and extent files before listing the segments,
+    // so that they cannot refer to a segment missing from the list.
     let summaries: Vec<_> = listed.into_iter().filter(|name| [SEALS, EXTENT].contains(&&**name)).collect();
     summaries.iter().try_for_each(|name| place.download(folder, name, &to.join(name)))?;
     let mut files = place.files(folder)?;

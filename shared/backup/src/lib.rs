@@ -1,22 +1,25 @@
-//! Backups of a running cluster, in a directory or a bucket.
+//! Incremental backups of a running cluster, to a directory or an S3 bucket.
 //!
-//! A backup has the layout of a logger's directory, so `lockstep log verify`, `replay` and `at` read it: `log/` and `events/` with
-//! segments and seals, and `snapshots/`.
+//! A backup has the same layout as a logger's directory, so `lockstep log verify`, `replay` and `at` can read
+//! it. `log/` and `events/` contain segments and their seals (chained segment hashes), and `snapshots/`
+//! contains snapshots.
 //!
-//! | module | what it holds |
+//! | module | job |
 //! |---|---|
-//! | `place`, `bucket` | a directory or a bucket |
-//! | `segments` | a journal in such a place |
-//! | `take` | one run, which makes or continues a backup |
-//! | `schedule` | the runs of a cluster with `[backup]` |
-//! | `download` | a local copy of a backup in a bucket |
-//! | `lineage`, `waiver` | what a restore or a recovery leaves for the supervisors |
+//! | `place`, `bucket` | storage backends: a directory or a bucket |
+//! | `segments` | appends to a journal in a backup |
+//! | `take` | one backup run, which creates or extends a backup |
+//! | `schedule` | the periodic runs configured by `[backup]` |
+//! | `download` | copies a backup from a bucket to the local disk |
+//! | `lineage`, `waiver` | marker files that a restore or a recovery writes for the supervisors |
 //!
 //! # Invariants
 //!
-//! - A backup holds only what is committed.
-//! - A segment is never written twice, so of two runs that overlap one fails, and the backup stays whole.
-//! - Each journal records its [`Extent`] after its segments, so that a missing first or last segment is noticed.
+//! - A backup contains only committed data.
+//! - A segment is never overwritten. If two concurrent runs conflict, one fails and the backup stays
+//!   consistent.
+//! - Each journal's [`Extent`] is written after its segments, so that a missing first or last segment can be
+//!   detected.
 
 #![forbid(unsafe_code)]
 
@@ -45,7 +48,7 @@ pub const EVENTS: &str = "events";
 /// The folder of the snapshots.
 pub const SNAPSHOTS: &str = "snapshots";
 
-/// A temporary directory: in `TMPDIR`, or else in this one.
+/// Creates a temporary directory in `TMPDIR`, or in `fallback` if that fails.
 fn scratch(fallback: &std::path::Path) -> anyhow::Result<tempfile::TempDir> {
     let created = tempfile::tempdir().or_else(|error| tempfile::tempdir_in(fallback).map_err(|_| error));
     anyhow::Context::context(created, "cannot create a temporary directory: see TMPDIR")

@@ -1,4 +1,5 @@
-//! What a restore leaves in the directory of a supervisor's control log, so that the new log is told from all earlier ones.
+//! The marker file that a restore writes next to a supervisor's control (Raft) log. It distinguishes the new
+//! control log from all earlier ones.
 
 use cluster::control;
 use serde::{Deserialize, Serialize};
@@ -14,7 +15,7 @@ const FILE: &str = "lineage";
 pub struct Lineage {
     /// The last restored frame. The frame after it marks the restore.
     pub restored: Position,
-    /// The supervisor that begins the log.
+    /// The supervisor that bootstraps the new control log.
     pub founder: NodeId,
     /// The epoch of the restore on the founder's host, which tells two restores of the same history apart.
     pub epoch: Epoch,
@@ -24,7 +25,8 @@ impl Lineage {
     /// The folder of the control log in a supervisor's directory.
     pub const CONTROL_FOLDER: &str = "control";
 
-    /// Stores it in the directory of a control log, which is created if it is missing.
+    /// Atomically writes the lineage file into a control log's directory, creating the directory if
+    /// necessary.
     ///
     /// # Errors
     /// The directory cannot be written.

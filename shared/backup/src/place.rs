@@ -1,4 +1,4 @@
-//! Where a backup is kept.
+//! The storage interface for backups, and its implementation for a local directory.
 
 use anyhow::Context;
 use rustix::fs::{FlockOperation, flock};
@@ -10,31 +10,31 @@ use std::path::{Path, PathBuf};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct StoredFile {
     pub(super) name: String,
-    /// Changes if the file is written again. Only buckets tell it.
+    /// An opaque tag that changes when the file is rewritten. It is empty except in buckets.
     pub(super) version: String,
 }
 
-/// Folders of files. A file appears whole or not at all.
+/// A storage backend for backups: a directory or a bucket. Files are written atomically.
 pub(super) trait Place {
     /// The files in a folder, ascending; none if the folder does not exist.
     fn files(&self, folder: &str) -> anyhow::Result<Vec<StoredFile>>;
 
-    /// Their names.
+    /// The sorted names of the files in a folder.
     fn list(&self, folder: &str) -> anyhow::Result<Vec<String>> {
         Ok(self.files(folder)?.into_iter().map(|file| file.name).collect())
     }
 
-    /// Copies a file to this path.
+    /// Copies a stored file to the local path `to`.
     fn download(&self, folder: &str, name: &str, to: &Path) -> anyhow::Result<()>;
 
-    /// Stores a copy of the file at this path, in the place of any other.
+    /// Stores the local file `from`, replacing any existing file of that name.
     fn upload(&self, folder: &str, name: &str, from: &Path) -> anyhow::Result<()>;
 
-    /// Stores a copy of the file at this path, unless the name is taken: then it returns false.
+    /// Stores the local file `from` without overwriting. Returns false if the name already exists.
     fn create(&self, folder: &str, name: &str, from: &Path) -> anyhow::Result<bool>;
 }
 
-/// Whether a place is a bucket.
+/// Whether a backup location is a bucket URL, as opposed to a directory path.
 #[must_use]
 pub fn is_url(place: &str) -> bool {
     place.contains("://")
@@ -66,7 +66,8 @@ impl Directory {
         Ok(Self { path: path.into(), _lock: lock })
     }
 
-    /// Writes a copy under a name of its own, and has `publish` give it the final one.
+    /// Copies `from` to a synced temporary file, then calls `publish` to give it its final name. Returns
+    /// false if `publish` finds that the name already exists.
     fn store(
         &self,
         folder: &str,
@@ -93,7 +94,8 @@ impl Directory {
     }
 }
 
-/// Locks a directory; `None` if another process has it. Some network file systems cannot lock a directory at all, or only on one host.
+/// Locks a directory, or returns `None` if another process holds the lock. This is best effort: some network
+/// file systems cannot lock directories, or lock them on one host only.
 pub(super) fn try_lock(directory: &Path) -> io::Result<Option<File>> {
     let lock = File::open(directory)?;
     let is_busy =
@@ -126,7 +128,7 @@ impl Place for Directory {
 
     fn create(&self, folder: &str, name: &str, from: &Path) -> anyhow::Result<bool> {
         self.store(folder, name, from, |partial, to| match std::fs::hard_link(partial, to) {
-            // A file system without links.
+            // Fall back to renaming on file systems without hard links.
             Err(_) if !to.exists() => std::fs::rename(partial, to),
             Err(_) => Err(ErrorKind::AlreadyExists.into()),
             linked => linked,

@@ -1,4 +1,4 @@
-//! Takes the backups that `[backup]` asks for, in a thread of its own.
+//! Takes the periodic backups configured by `[backup]`, on a background thread.
 
 use anyhow::Context;
 use node::configuration::BackupSchedule;
@@ -10,19 +10,20 @@ use std::time::Duration;
 use wire::Nanos;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// A run that has failed is repeated after this time, which doubles up to the interval of the runs.
+/// The delay before a failed backup is retried. It doubles after each failure, up to the backup interval.
 const FIRST_RETRY: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// The priority of the thread: clients wait for the other ones.
+/// The backup thread's `nice` value, so that threads serving clients take priority.
 const NICE: i32 = 10;
 
-/// The backups of one supervisor. The thread ends after the drop, once its present run is over.
+/// A supervisor's handle to its backup thread. Dropping it stops the thread once any backup in progress has
+/// finished.
 #[derive(Debug)]
 pub struct Schedule {
     is_active: Arc<AtomicBool>,
 }
 
 impl Schedule {
-    /// `None` if the configuration asks for no backups.
+    /// Starts the backup thread, or returns `None` if no backups are configured.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -58,7 +59,8 @@ impl Schedule {
         Ok(Some(Self { is_active }))
     }
 
-    /// Says whether the backups fall to this node. It takes one as soon as they do, unless it has done so lately.
+    /// Sets whether this node is responsible for backups. On becoming responsible it takes one immediately,
+    /// unless its own last backup is more recent than the interval.
     pub fn set_active(&self, is_active: bool) {
         self.is_active.store(is_active, Ordering::Relaxed);
     }
@@ -77,7 +79,8 @@ impl Runner {
     fn run(&self) {
         node::process::lower_priority(NICE);
         let BackupSchedule { to, every } = &self.schedule;
-        // By the time, so that a supervisor that takes over does not check the same segments again.
+        // `turn` selects which old segments to re-verify. Derive it from the clock, so that a supervisor that
+        // takes over does not check the same segments again.
         let mut turn = self.clock.now().0 / every.0;
         let (mut due, mut retry) = (Nanos(0), FIRST_RETRY);
         while let Some(is_active) =

@@ -12,27 +12,29 @@ use wire::Position;
 pub(super) const SEALS: &str = "seals";
 pub(super) const EXTENT: &str = "EXTENT";
 const SUFFIX: &str = ".seg";
-/// A bucket can refuse to replace a file only if it arrives in one request.
+/// Keeps a segment small enough for one request, because the bucket's create-if-absent write works only for
+/// single-request uploads.
 const MAX_SEGMENT_LEN: u64 = 16 << 20;
-/// How many earlier segments of a journal a scheduled run reads again.
+/// How many old segments per journal each scheduled backup re-verifies.
 const CHECKED_PER_TURN: u64 = 8;
 
-/// A backup cannot be continued.
+/// The existing backup is damaged and cannot be extended.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}: make a new backup in an empty place")]
 pub(super) struct Damaged(String);
 
-/// The numbers of the first and the last record that a journal in a backup must have. Backups of earlier releases do not say it.
+/// The range of record numbers that a journal in a backup must contain. Backups from earlier releases do not
+/// record it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Extent {
-    /// The first number.
+    /// The number of the first record.
     pub first: u64,
-    /// The last number. A run that was interrupted may have added more.
+    /// The number of the last record. An interrupted run may have stored later ones.
     pub last: u64,
 }
 
 impl Extent {
-    /// The extent of the journal in this directory, if it says one.
+    /// Reads the extent file of the journal in `directory`. Returns `None` if it is missing or unreadable.
     #[must_use]
     pub fn read(directory: &Path) -> Option<Self> {
         let text = std::fs::read_to_string(directory.join(EXTENT)).ok()?;
@@ -41,34 +43,36 @@ impl Extent {
     }
 }
 
-/// Writes the segments and seals of one stream.
+/// Appends frames or events to one journal of a backup, and maintains its seals (chained segment hashes).
 pub(super) struct SegmentWriter<'a> {
     place: &'a dyn Place,
     folder: &'static str,
     /// A local directory for the file that is being written.
     scratch: &'a Path,
-    /// That of the next segment. Its length is the limit.
+    /// The header for the next segment. Its `segment_len` is the maximum segment size.
     header: Header,
-    /// The seals of all stored segments. As in every journal, the file has all but the last.
+    /// The seals of all stored segments. As in every journal, the seals file omits the last segment.
     seals: Vec<Seal>,
     records: Vec<u8>,
     hasher: SegmentHasher,
     last: Position,
-    /// The names in the folder when it was opened.
+    /// The file names that the folder contained when this writer was opened.
     names: Vec<String>,
-    /// What the folder says of itself.
+    /// The range recorded in the folder's extent file, if it has one.
     extent: Option<Extent>,
 }
 
 impl<'a> SegmentWriter<'a> {
-    /// Finds the end of what is stored. `header` has the stream, the cluster and the greatest length of a segment.
+    /// Opens the stored journal and finds its end. `header` supplies the stream, the cluster and the maximum
+    /// segment size.
     pub(super) fn open(
         place: &'a dyn Place,
         folder: &'static str,
         scratch: &'a Path,
         header: Header,
     ) -> anyhow::Result<Self> {
-        // In this order, since another run may be writing: neither file then speaks of a segment that the list lacks.
+        // Another backup may be running. Download the seals and extent files before listing the segments, so
+        // that they cannot refer to a segment missing from the list.
         let (summaries, listed) = (tempfile::tempdir_in(scratch)?, place.list(folder)?);
         for name in listed.iter().filter(|name| [SEALS, EXTENT].contains(&&***name)) {
             place.download(folder, name, &summaries.path().join(name))?;
@@ -121,7 +125,8 @@ impl<'a> SegmentWriter<'a> {
         Ok((scanned, hasher))
     }
 
-    /// A segment that is missing, or that is damaged and among those of this turn.
+    /// Checks that all earlier segments exist, and re-verifies the few selected by `turn`. Describes the
+    /// first missing or damaged one.
     pub(super) fn find_damage(&self, turn: Option<u64>) -> anyhow::Result<Option<String>> {
         let listed = self.names.iter().filter_map(|name| first_number(name)).max();
         let earlier = &self.seals[..self.seals.partition_point(|seal| Some(seal.first) <= listed)];
@@ -151,7 +156,7 @@ impl<'a> SegmentWriter<'a> {
         Ok(None)
     }
 
-    /// The position of the last record; for events only its number.
+    /// The position of the last record. For events, only `seq` is meaningful.
     pub(super) fn last(&self) -> Position {
         self.last
     }
@@ -166,7 +171,7 @@ impl<'a> SegmentWriter<'a> {
         (self.header.before, self.last) = (position, position);
     }
 
-    /// Appends a record that was checked to be the next one.
+    /// Appends a record. The caller must have verified that it is the next one.
     pub(super) fn append(&mut self, message: &[u8], position: Position) -> anyhow::Result<()> {
         if (HEADER_LEN + self.records.len() + message.len().next_multiple_of(8)) as u64
             > self.header.segment_len
@@ -196,7 +201,7 @@ impl<'a> SegmentWriter<'a> {
         Ok(())
     }
 
-    /// Stores what was appended as a segment that is just long enough.
+    /// Uploads the buffered records as one segment of the smallest size that fits them.
     fn store_segment(&mut self) -> anyhow::Result<()> {
         if self.records.is_empty() {
             return Ok(());
@@ -206,7 +211,8 @@ impl<'a> SegmentWriter<'a> {
         bytes.resize(usize::try_from(segment_len)?, 0);
         let (name, path) = (segment_name(self.header.first()), self.write_scratch(&bytes)?);
         if !self.place.create(self.folder, &name, &path)? {
-            // A request whose answer was lost has been repeated, or another run was first.
+            // The segment already exists: either our own request was retried after a lost response, or a
+            // concurrent run wrote it first. Continue only if the contents are identical.
             self.place.download(self.folder, &name, &path)?;
             ensure!(
                 std::fs::read(&path)? == bytes,

@@ -1,4 +1,4 @@
-//! One run of a backup: copies what is committed from the loggers, over the network.
+//! One backup run: copies committed frames, events and the newest snapshot from a logger over the network.
 
 use super::place::{self, Place};
 use super::segments::{SegmentWriter, first_header};
@@ -15,25 +15,26 @@ use std::time::Duration;
 use wire::{Event, Frame, Outbound, Position, Seq, prelude};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Loggers store an event within a few heartbeats of the leader.
+/// The time allowed for committed events to reach the loggers' journals, which takes a few leader heartbeats.
 const EVENT_DELAY: Duration = Duration::from_millis(200);
-/// A logger that has no event to send says so some times a second.
+/// Give up on a logger after this many consecutive empty chunks. A logger with no events to send emits
+/// several per second.
 const MAX_EMPTY_PIECES: usize = 50;
 
 /// The result of a complete run.
 #[derive(Clone, Debug)]
 pub struct Taken {
-    /// The logger that has sent it.
+    /// The name of the logger that supplied the data.
     logger: String,
     /// The last frame before and after the run.
     frames: (Seq, Seq),
     last_event: Seq,
     snapshot: Option<Seq>,
-    /// What is wrong with the part that earlier runs have written, and the remedy.
+    /// A description of any damage found in data from earlier runs, including the remedy.
     pub damage: Option<String>,
 }
 
-/// Continues a sentence that begins with the place.
+/// Formats a summary to be printed after the backup's location: "… has the frames up to …".
 impl fmt::Display for Taken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { logger, frames: (before, last), last_event, .. } = self;
@@ -46,11 +47,12 @@ impl fmt::Display for Taken {
     }
 }
 
-/// Makes or continues the backup in a directory or a bucket. With a `turn` it also reads a few earlier segments again, and others with
-/// the next number.
+/// Creates or extends the backup at `to`, a directory or a bucket. If `turn` is given, a few old segments are
+/// also re-verified; consecutive values select different segments.
 ///
 /// # Errors
-/// No logger sends the history, the backup is of another one, or the place cannot be written.
+/// No logger supplies the history, the existing backup belongs to a different history, or `to` cannot be
+/// written.
 pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyhow::Result<Taken> {
     let place = place::open(to)?;
     let scratch = crate::scratch(&configuration.data)?;
@@ -62,7 +64,8 @@ pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyho
     let before = frames.last().seq;
     let mut backup = Backup { place: &*place, scratch: scratch.path(), frames, events };
 
-    // What was acknowledged before this run must have reached the loggers' journals of events.
+    // Wait for the loggers' event journals to catch up, so that the backup includes everything acknowledged
+    // before it started.
     std::thread::park_timeout(EVENT_DELAY);
     let (mut offers, mut errors) = (Vec::new(), Vec::new());
     for logger in configuration.event_loggers() {
@@ -103,10 +106,10 @@ pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyho
 #[error("{0}")]
 struct Unsuitable(String);
 
-/// What a logger has.
+/// The committed history that one logger can supply.
 struct Offer {
     logger: Peer,
-    /// The last frame that is known to be committed: it has a stored event, or a snapshot.
+    /// The last frame known to be committed, because the logger stores an event or a snapshot for it.
     committed: Position,
     last_event: Outbound,
     snapshots: Vec<SnapshotEntry>,
@@ -116,7 +119,8 @@ impl Offer {
     fn of(logger: Peer) -> anyhow::Result<Self> {
         let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
         let snapshots = client.list_snapshots()?;
-        // The refusal names the last stored event, synced or not: a slow disk must not make the backup old.
+        // Request an impossibly late event, because the rejection names the last stored event even if it is
+        // not synced yet. Using the last synced event would make the backup stale on a slow disk.
         let last_event =
             match HistoryClient::connect(logger, CONNECT_TIMEOUT)?.follow_events(Outbound(u64::MAX)) {
                 Err(ClientError::EventsEnd { last, .. }) => last,
@@ -141,7 +145,7 @@ impl Offer {
     }
 }
 
-/// Passes these events to `each`, checked.
+/// Reads the events `next..=last`, validates them and passes them to `each`.
 fn read_events(
     mut stream: EventStream,
     mut next: Outbound,
@@ -177,7 +181,8 @@ struct Backup<'a> {
 }
 
 impl Backup<'_> {
-    /// Frames come first, so that a backup that is interrupted has no event or snapshot without its frame.
+    /// Copies frames, events and the newest snapshot, in that order, so that an interrupted backup never has
+    /// an event or snapshot without its frame.
     fn copy(&mut self, offer: &Offer) -> anyhow::Result<()> {
         self.copy_frames(offer)?;
         self.copy_events(offer)?;

@@ -1,6 +1,6 @@
-//! What `lockstep recover` leaves in the directory of a supervisor that waits for a peer that is gone for good.
+//! The file with which `lockstep recover` unblocks a supervisor that is waiting for a permanently lost peer.
 //!
-//! The waiver is a file instead of an instruction, because instructions need a leading supervisor.
+//! The waiver is a file because ordinary operator instructions need a leading supervisor.
 
 use std::io;
 use std::path::Path;
@@ -15,7 +15,7 @@ pub struct Waiver {
 }
 
 impl Waiver {
-    /// The beginning of the problem that a supervisor reports while it waits for its peers.
+    /// The prefix of the problem message that a supervisor reports while it waits for its peers.
     pub const PROBLEM: &str = "this supervisor has a new store and does not vote yet";
 
     /// Stores the waiver in the directory of a control log.

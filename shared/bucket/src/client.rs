@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// The lowest transfer rate in bytes per second that is accepted. Long files get more time than short ones.
+/// The slowest tolerated upload rate. It scales the request timeout with the size of the body.
 const MIN_BYTES_PER_SECOND: u64 = 64 << 10;
 
 /// Makes `object_store` use hyper.
@@ -32,7 +32,8 @@ impl HttpConnector for HyperConnector {
         let failed = |source| object_store::Error::Generic { store: "S3", source };
         let limit = |key, name| time_limit(options, key, name).map_err(|detail| failed(detail.into()));
         let connect_timeout = limit(ClientConfigKey::ConnectTimeout, "AWS_CONNECT_TIMEOUT")?;
-        // `open` has checked `AWS_ALLOW_HTTP`. The source of temporary keys may have no TLS in any case.
+        // Permit plain HTTP here. `open` has already checked the store's endpoint against `AWS_ALLOW_HTTP`,
+        // and the provider of temporary credentials may not use TLS regardless.
         let proxies = Arc::new(proxies(options));
         let connector = ProxyConnector {
             direct: http_common::client::tcp_connector(connect_timeout),
@@ -48,7 +49,8 @@ impl HttpConnector for HyperConnector {
     }
 }
 
-/// A time limit of the environment, or its default.
+/// Parses a timeout from the client options, defaulting to 30 s. `name` is its environment variable, for
+/// error messages.
 fn time_limit(options: &ClientOptions, key: ClientConfigKey, name: &str) -> Result<Duration, String> {
     let text = options.get_config_value(&key).unwrap_or_else(|| "30s".to_owned());
     let limit = parse_duration(&text).map_err(|error| format!("{name}: {error}"))?;
@@ -73,12 +75,12 @@ impl NoAnswer {
 )]
 pub struct AccessDenied {
     status: u16,
-    /// The store's own message, behind a colon.
+    /// The store's own error message prefixed with a colon, or empty.
     detail: String,
 }
 
 impl AccessDenied {
-    /// Takes the text for people from the answer's `<Message>`.
+    /// Builds the error from a response, using the `<Message>` element of its XML body.
     fn with(status: u16, body: &[u8]) -> Self {
         let text = String::from_utf8_lossy(body);
         let message = text.split_once("<Message>").and_then(|(_, rest)| rest.split_once("</Message>"));
@@ -90,8 +92,8 @@ impl AccessDenied {
 struct HyperClient {
     client: Client<HttpsConnector<ProxyConnector>, HttpRequestBody>,
     proxies: Arc<Matcher>,
-    /// The time limit for the beginning of an answer, and for each further part; sending the request comes on
-    /// top.
+    /// The timeout for the start of a response and for each later chunk. Time for sending the request is
+    /// added to the former.
     timeout_limit: Duration,
 }
 
@@ -103,7 +105,7 @@ fn send_time(body: &impl BodyExt) -> Duration {
 #[async_trait]
 impl HttpService for HyperClient {
     async fn call(&self, mut request: HttpRequest) -> Result<HttpResponse, HttpError> {
-        // Without TLS there is no tunnel, and each request logs in at the proxy.
+        // Plain HTTP is not tunnelled, so each request must carry the proxy credentials.
         let proxy =
             self.proxies.intercept(request.uri()).filter(|_| request.uri().scheme_str() == Some("http"));
         if let Some(login) = proxy.as_ref().and_then(|proxy| proxy.basic_auth()) {
@@ -125,7 +127,7 @@ impl HttpService for HyperClient {
     }
 }
 
-/// Limits the time for each part of an answer's body.
+/// Wraps a response body so that each chunk must arrive within `timeout_limit`.
 fn read_within<B>(body: B, timeout_limit: Duration) -> HttpResponseBody
 where
     B: BodyExt<Data = Bytes, Error: StdError + Send + Sync> + Send + Sync + Unpin + 'static,
@@ -137,6 +139,6 @@ where
         };
         Some((part, body))
     });
-    // object_store reads the body of an error again after its end.
+    // Fuse the stream, because `object_store` polls an error response's body again after it has ended.
     HttpResponseBody::new(StreamBody::new(parts.fuse()))
 }

@@ -2,7 +2,8 @@
 //!
 //! Endpoint, region and keys come from the usual environment variables: `AWS_ENDPOINT`, `AWS_REGION`,
 //! `AWS_ACCESS_KEY_ID`, `AWS_SECRET_ACCESS_KEY`; `AWS_ALLOW_HTTP=true` permits a store without TLS;
-//! `AWS_TIMEOUT` and `AWS_CONNECT_TIMEOUT` change the time limits; `HTTPS_PROXY` and its relatives name a proxy.
+//! `AWS_TIMEOUT` and `AWS_CONNECT_TIMEOUT` change the time limits; `HTTPS_PROXY` and its relatives name a
+//! proxy.
 
 #![forbid(unsafe_code)]
 
@@ -24,7 +25,8 @@ pub type Error = Box<dyn std::error::Error + Send + Sync>;
 /// The scheme of a bucket's URL.
 const SCHEME: &str = "s3://";
 
-/// Retries of a single request. They are few, since the caller retries and logs it.
+/// The retry policy for a single request. It gives up early because callers do their own retrying and
+/// logging.
 fn retries() -> RetryConfig {
     let backoff = BackoffConfig {
         init_backoff: Duration::from_millis(200),
@@ -34,7 +36,7 @@ fn retries() -> RetryConfig {
     RetryConfig { backoff, max_retries: 3, retry_timeout: Duration::from_secs(20) }
 }
 
-/// The store and the folder of `s3://bucket/folder`. Nothing is sent yet.
+/// Parses `s3://bucket/folder` into a client and a folder path, without contacting the store.
 ///
 /// # Errors
 /// The URL or the environment's settings are not valid.
@@ -46,7 +48,7 @@ pub fn open(url: &str) -> Result<(Arc<dyn ObjectStore>, Path), Error> {
     let endpoints = [AmazonS3ConfigKey::Endpoint, AmazonS3ConfigKey::S3Endpoint];
     let mut endpoints = endpoints.iter().filter_map(|key| builder.get_config_value(key));
     let allow_http = builder.get_config_value(&AmazonS3ConfigKey::Client(ClientConfigKey::AllowHttp));
-    // The words that object_store takes for true.
+    // Accept the same spellings of true as `object_store`.
     let is_allowed =
         allow_http.is_some_and(|word| ["1", "true", "on", "yes", "y"].contains(&&*word.to_ascii_lowercase()));
     if !is_allowed

@@ -14,7 +14,8 @@ use std::task::{Context, Poll};
 use tokio::net::TcpStream;
 use tower_service::Service;
 
-/// `AWS_PROXY_URL` and `AWS_PROXY_EXCLUDES`; else `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`, as curl reads them.
+/// Reads the proxy settings. `AWS_PROXY_URL` and `AWS_PROXY_EXCLUDES` take precedence; otherwise
+/// `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY` apply as they do in curl.
 pub(crate) fn proxies(options: &ClientOptions) -> Matcher {
     let Some(url) = options.get_config_value(&ClientConfigKey::ProxyUrl) else { return Matcher::from_env() };
     Matcher::builder()
@@ -67,7 +68,7 @@ impl Service<Uri> for ProxyConnector {
     }
 }
 
-/// A connection. Requests to a proxy name their whole URL.
+/// A TCP connection. `is_proxy` tells hyper to send absolute URLs, as an HTTP proxy requires.
 #[derive(Debug)]
 pub(crate) struct Stream {
     tcp: TokioIo<TcpStream>,

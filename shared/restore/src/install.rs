@@ -15,11 +15,12 @@ use wire::{Nanos, Position};
 
 /// Every running node sends its status within this time.
 const LISTENING_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
-/// Directories within a node's, so that they are on its file system.
+/// The staging directory. It and the set-aside directories are inside the node's data directory, so that
+/// renames stay on one file system.
 const STAGING: &str = "restoring";
 const SET_ASIDE: &str = "before-restore-";
 
-/// Where a history is restored.
+/// The cluster and the loggers to restore into.
 #[derive(Clone, Copy, Debug)]
 pub struct Target<'a> {
     /// The cluster.
@@ -31,10 +32,10 @@ pub struct Target<'a> {
 }
 
 impl Target<'_> {
-    /// Listens for running nodes.
+    /// Checks that the cluster is stopped, by listening briefly for node status messages.
     ///
     /// # Errors
-    /// A node of the cluster runs.
+    /// A node of the cluster is running.
     pub fn check_stopped(&self) -> anyhow::Result<()> {
         let mut monitor = ClusterMonitor::open(self.configuration.clone(), self.interface)?;
         let until = monitor.now().saturating_add(LISTENING_TIME);
@@ -53,11 +54,11 @@ impl Target<'_> {
     }
 }
 
-/// Gives the history to the target's loggers, and sets aside all that nodes have stored on this host. Returns the position of the frame
-/// that marks the restore.
+/// Installs the restored history in the target's loggers, and moves aside the existing data of all nodes on
+/// this host. Returns the position of the restore's marker frame.
 ///
 /// # Errors
-/// The source is not usable, a node runs, or the data cannot be written.
+/// The source is unusable, a node is running, or the data cannot be written.
 pub fn install(
     source: &Source,
     target: Target<'_>,
@@ -66,7 +67,7 @@ pub fn install(
 ) -> anyhow::Result<Position> {
     let Target { configuration, loggers, .. } = target;
     let (first, others) = loggers.split_first().context("no logger is to get the log")?;
-    // The source may be among the data that is set aside, so that happens last.
+    // Build the new files before moving the old data aside, because the source may be part of that data.
     let built = empty_directory(&configuration.data_of(first).join(STAGING))?;
     let marked = rebuild(source, configuration, replayer, Clock::start().now(), &built)?;
     for other in others {
@@ -122,7 +123,8 @@ fn copy_files(from: &Path, to: &Path) -> std::io::Result<()> {
     File::open(to)?.sync_all()
 }
 
-/// Moves what a node has stored into a directory within its own. False if there was nothing.
+/// Moves a node's files into the subdirectory `name` of its data directory. Returns false if there was
+/// nothing to move.
 fn set_aside(data: &Path, name: &str) -> std::io::Result<bool> {
     if !data.is_dir() {
         return Ok(false);
@@ -140,7 +142,8 @@ fn set_aside(data: &Path, name: &str) -> std::io::Result<bool> {
     Ok(!entries.is_empty())
 }
 
-/// The log comes last: a logger without it is an empty one.
+/// Moves the staged folders into a logger's data directory. The log goes last, so that an interruption leaves
+/// a logger that counts as empty.
 fn move_into_place(data: &Path) -> std::io::Result<()> {
     for folder in [SNAPSHOTS, EVENTS, LOG] {
         std::fs::rename(data.join(STAGING).join(folder), data.join(folder))?;

@@ -1,15 +1,16 @@
-//! Replaces the data of a stopped cluster by a history from a backup, an archive, a logger's directory or a second site's copy.
+//! Restores a stopped cluster from a backup, an archive, a logger's directory or a second site's copy.
 //!
-//! | module | what it holds |
+//! | module | job |
 //! |---|---|
-//! | `source` | what such a place can restore, and its damage |
-//! | `rebuild` | a logger's files, built from a source |
-//! | `install` | puts them in place, and sets the old ones aside |
+//! | `source` | finds and verifies the restorable history in a directory |
+//! | `rebuild` | builds a logger's files from that history |
+//! | `install` | moves the old files aside and the new ones into place |
 //!
 //! # Invariants
 //!
-//! - A source is never changed, and no old file is deleted.
-//! - The restored log ends with a frame that marks the loss, in an epoch above all earlier ones.
+//! - The source is never modified, and no old file is deleted.
+//! - The restored log ends with a marker frame which records that committed frames may have been lost. Its
+//!   epoch is higher than all earlier ones.
 
 #![forbid(unsafe_code)]
 

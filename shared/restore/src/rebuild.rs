@@ -1,4 +1,5 @@
-//! Builds the files of a logger from a source: its log with the frame that marks the restore, its events and its snapshots.
+//! Builds the files of a logger from a source: its log with the frame that marks the restore, its events and
+//! its snapshots.
 
 use super::source::{self, Source};
 use anyhow::{Context, ensure};
@@ -16,18 +17,21 @@ use wire::{Epoch, Event, Nanos, Outbound, Position, Seq};
 
 /// 2026-01-01, in seconds since 1970.
 const FENCE_ORIGIN: u64 = 1_767_225_600;
-/// Leaves a billion epochs below the highest that a session's name can hold.
+/// The cap on a clock-derived restore epoch. It leaves a billion epochs before the highest one that a
+/// stream's session name can encode.
 const MAX_FENCE: u64 = 1 << 30;
 
-/// The epoch of a restore: higher than any that the old cluster can have reached after `last`, which is not known. Epochs are granted
-/// far less often than once a second, so the seconds since a fixed day stay above them, also after an earlier restore.
+/// Chooses the restore's epoch, which must fence the old cluster. That cluster may have gone through an
+/// unknown number of epochs after `last`. Epochs are granted far less often than once a second, so the number
+/// of seconds since `FENCE_ORIGIN` exceeds them all, even after an earlier restore.
 fn fence(last: Epoch, now: Nanos) -> Epoch {
     let seconds = (now.0 / Nanos::SECOND.0).saturating_sub(FENCE_ORIGIN).min(MAX_FENCE) as u32;
-    // The lower limit is for a host whose clock is far behind.
+    // If this host's clock is too far behind to exceed `last`, skip 2^16 epochs instead.
     Epoch(seconds.max(last.0.saturating_add(if seconds > last.0 { 1 } else { 1 << 16 })))
 }
 
-/// Writes `log`, `events` and `snapshots` into an empty directory. Returns the position of the frame that marks the restore.
+/// Writes `log`, `events` and `snapshots` into an empty directory. Returns the position of the frame that
+/// marks the restore.
 pub(super) fn rebuild(
     source: &Source,
     configuration: &Configuration,
@@ -72,7 +76,7 @@ impl Builder<'_> {
         Ok(open()?)
     }
 
-    /// Copies the records of a journal after `before`, up to this number.
+    /// Copies the journal in `from`, which starts after `before`, up to and including record `last`.
     fn copy(&self, from: &Path, stream: Stream, before: Position, last: Seq) -> anyhow::Result<Journal> {
         let mut journal = self.create(stream, before)?;
         source::read(from, self.configuration.cluster_id(), stream, &mut |record| {
@@ -98,7 +102,7 @@ impl Builder<'_> {
         }
         found.sort_by_key(|(seq, _)| std::cmp::Reverse(*seq));
         for (seq, store) in found {
-            // The newest two, and all for a log that has lost its first frames.
+            // Copy the newest two snapshots, or all of them if the log has lost its first frames.
             let is_needed = copied.len() < 2 || self.source.log.before != Position::GENESIS;
             let is_held = |info: SnapshotInfo| log.position_of(seq.0) == Some(info.position);
             if !is_needed || own.path(seq).exists() || store.head(seq).is_ok_and(|head| !is_held(head.info)) {
@@ -116,8 +120,9 @@ impl Builder<'_> {
         Ok(copied)
     }
 
-    /// Appends the start of an epoch without voters, which says that committed frames may be missing. All its fields follow from the log,
-    /// so that two hosts that choose the same epoch write the same frame.
+    /// Appends the restore's marker: an `EpochStart` with no voting loggers, which records that committed
+    /// frames may be missing. Its fields are deterministic, so two hosts that choose the same epoch write the
+    /// same frame.
     fn mark(&self, log: &mut Journal, now: Nanos) -> anyhow::Result<()> {
         let (parent, time) = (self.source.log.last, self.source.log.time);
         let sequencer = self.configuration.sequencer().id;
@@ -146,14 +151,17 @@ impl Builder<'_> {
         Ok(())
     }
 
-    /// The journal of events that goes furthest in this log's history: its directory, and the positions before and at the end.
+    /// Chooses among the source's event journals that match this log, preferring the earliest start and then
+    /// the latest end. Returns its directory, the position before its first event, and its last matching
+    /// event.
     fn best_events(&self, log: &Journal) -> Option<(&Path, Position, Seq)> {
         let reach = |directory| {
             let mut last = None;
             let read =
                 source::read(directory, self.configuration.cluster_id(), Stream::Events, &mut |record| {
                     let cause = Event::read_verified(record.message)?.cause();
-                    // An event from before the log's beginning counts only if a later one is of this history.
+                    // Events older than the log's first frame cannot be checked. Accept them only if a later
+                    // event matches the log.
                     if cause.seq.0 + 1 >= log.first() {
                         if log.position_of(cause.seq.0) != Some(cause) {
                             return Ok(ControlFlow::Break(()));

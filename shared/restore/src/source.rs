@@ -1,4 +1,5 @@
-//! What a backup, an archive or a logger's directory can restore. Nothing in it is changed.
+//! Finds and verifies the restorable history in a backup, an archive or a logger's directory, without
+//! modifying it.
 
 use anyhow::{Context, bail, ensure};
 use archive::SnapshotStore;
@@ -9,22 +10,23 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use wire::{Frame, Nanos, Position, Seq};
 
-/// How far below the given directory journals are looked for: an archive has a folder for each logger.
+/// How many directory levels to search for journals. An archive needs two, because it has one folder per
+/// logger.
 const DEPTH: usize = 2;
 
-/// Where a restore ends.
+/// The target of a point-in-time restore.
 #[derive(Clone, Copy, Debug)]
 pub enum Until {
-    /// With the frame of this number.
+    /// Restore up to and including this frame.
     Frame(Seq),
-    /// With the last frame that was stamped by this time.
+    /// Restore up to the last frame sequenced at or before this time.
     Time(Nanos),
 }
 
-/// The checked part of a log.
+/// The verified prefix of a log.
 #[derive(Debug)]
 pub struct SourceLog {
-    /// Where it lies.
+    /// The directory that contains the log.
     pub directory: PathBuf,
     /// The position before its first frame.
     pub before: Position,
@@ -32,7 +34,7 @@ pub struct SourceLog {
     pub last: Position,
     /// The time stamp of `last`.
     pub time: Nanos,
-    /// Why it ends before its files do.
+    /// The damage that cut the usable log short, if any.
     pub damage: Option<String>,
 }
 
@@ -115,8 +117,8 @@ impl Source {
         Ok(Self { log, end, events: find(root, EVENTS, DEPTH), snapshots })
     }
 
-    /// Reads the events and the snapshots too, and returns what is missing or damaged apart from the log's end. A restore replaces most
-    /// of that by executing the log.
+    /// Verifies the events and snapshots, and lists everything missing or damaged other than the tail of the
+    /// log. A restore regenerates most of it by replaying the log.
     #[must_use]
     pub fn other_damage(&self, cluster: u64) -> Vec<String> {
         let mut damage = Vec::new();
@@ -153,13 +155,14 @@ fn has_segments(directory: &Path) -> bool {
     entries.any(|entry| entry.path().extension().is_some_and(|extension| extension == "seg"))
 }
 
-/// Says so if a journal of a backup begins later than it did.
+/// Describes the missing records if a backup's journal starts later than its extent file says.
 fn missing_front(directory: &Path, before: Position) -> Option<String> {
     let first = Extent::read(directory).map(|extent| extent.first).filter(|first| *first <= before.seq.0)?;
     Some(format!("{} lacks the numbers {first} to {}", directory.display(), before.seq))
 }
 
-/// The directories with this name, also with a number as in `log-2`, ascending.
+/// Finds the directories called `name` or `name-N` (such as `log-2`) at most `depth` levels below `root`,
+/// sorted by path.
 fn find(root: &Path, name: &str, depth: usize) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(root).into_iter().flatten().flatten();
     let mut inner: Vec<_> = entries.map(|entry| entry.path()).filter(|path| path.is_dir()).collect();
@@ -177,7 +180,8 @@ fn find(root: &Path, name: &str, depth: usize) -> Vec<PathBuf> {
     inner.iter().flat_map(|path| find(path, name, depth - 1)).collect()
 }
 
-/// Checks the checksums, the chain and the seals of the frames that are `wanted`, by number and time stamp.
+/// Verifies a log's checksums, hash chain and segment seals. Stops at the first frame whose sequence number
+/// and timestamp `wanted` rejects.
 fn check(directory: &Path, cluster: u64, wanted: &dyn Fn(Seq, Nanos) -> bool) -> anyhow::Result<SourceLog> {
     let (mut last, mut time) = (None, Nanos(0));
     let (before, damage) = read(directory, cluster, Stream::Frames, &mut |record| {
@@ -191,10 +195,11 @@ fn check(directory: &Path, cluster: u64, wanted: &dyn Fn(Seq, Nanos) -> bool) ->
     Ok(SourceLog { directory: directory.into(), before, last: last.unwrap_or(before), time, damage })
 }
 
-/// Passes the records of a journal to `each`. Returns the position before the first, and the damage at which they end, if any.
+/// Passes a journal's records to `each`. Returns the position before the first record, and a description of
+/// the damage if the journal ends prematurely.
 ///
 /// # Errors
-/// Those of `each`; the journal cannot be read; a segment was rewritten since it was sealed.
+/// `each` fails, the journal cannot be read, or a segment no longer matches the hash in its seal.
 pub(super) fn read(
     directory: &Path,
     cluster: u64,
@@ -245,7 +250,8 @@ pub(super) fn read(
                     scanned.last.seq
                 )
             });
-            // What a process had not synced when it ended is no damage.
+            // A torn write after the last synced record is expected after a crash, and does not count as
+            // damage.
             let is_torn = synced.is_some() && scanned.judge(synced, true).is_ok();
             let stop = scanned
                 .stop

@@ -1,14 +1,16 @@
-//! Amounts that clusters with different decimals can compare.
+//! Decimal amounts that stay comparable when two clusters give a currency different numbers of decimal
+//! places.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::{Add, Neg};
 use wire::Money;
 
-/// The most decimals of a currency.
+/// The maximum number of decimal places of a currency.
 const MAX_DECIMALS: u8 = 18;
 
-/// A decimal number, without zeros at the end of its fraction.
+/// A decimal number, normalised to have no trailing zeros in its fraction, so that equal values compare
+/// equal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Amount {
@@ -17,7 +19,7 @@ pub struct Amount {
 }
 
 impl Amount {
-    /// So many units of a currency with these decimals.
+    /// Converts from minor units of a currency with `decimals` decimal places.
     #[must_use]
     pub fn new(Money(mut units): Money, decimals: u8) -> Self {
         let mut decimals = decimals.min(MAX_DECIMALS);
@@ -27,14 +29,15 @@ impl Amount {
         Self { units, decimals }
     }
 
-    /// The amount in a currency with these decimals. `None` if it has too few, or the amount is too large.
+    /// Converts to minor units of a currency with `decimals` decimal places. Returns `None` if that would
+    /// lose precision or overflow.
     #[must_use]
     pub fn units(self, decimals: u8) -> Option<Money> {
         let scale = 10_i128.checked_pow(decimals.checked_sub(self.decimals)?.into())?;
         self.units.checked_mul(scale).map(Money)
     }
 
-    /// -1, 0 or 1.
+    /// The sign of the amount: -1, 0 or 1.
     #[must_use]
     pub const fn signum(self) -> i128 {
         self.units.signum()
@@ -44,7 +47,8 @@ impl Amount {
 impl Add for Amount {
     type Output = Self;
 
-    /// Saturates. The amounts of one transfer come from one currency, whose limit is 2^100 units.
+    /// Adds with saturation. The amounts summed for one transfer share a currency and are each limited to
+    /// 2^100 units, far below the saturation point.
     fn add(self, other: Self) -> Self {
         let decimals = self.decimals.max(other.decimals);
         let units = |of: Self| of.units.saturating_mul(10_i128.pow((decimals - of.decimals).into()));

@@ -1,4 +1,4 @@
-//! What a transit account has posted and credited, for comparisons.
+//! The posts, credits and returns of a transit account. Coordinators read them to reconcile two clusters.
 
 use crate::{Amount, Position, Remittance};
 use serde::{Deserialize, Serialize};
@@ -57,14 +57,15 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// The post of so much of a transfer.
+    /// The entry for posting `amount` of an outgoing transfer.
     #[must_use]
     pub fn posted(credit_id: ClOrdId, amount: Amount, request: Remittance) -> Self {
         let (to_account, currency) = (request.to_account, request.currency.to_string());
         Self { kind: EntryKind::Posted, credit_id, to_account, amount, currency, request: Some(request) }
     }
 
-    /// A transfer from the transit account, with the attachments of its event.
+    /// The entry for a payment out of the transit account. The event's attachments tell whether it is an
+    /// incoming credit or a return to the payer.
     #[must_use]
     pub fn paid(
         credit_id: ClOrdId,
@@ -78,7 +79,8 @@ impl Entry {
         Self { kind, credit_id, to_account, amount, currency, request: carried.map(|(request, _)| request) }
     }
 
-    /// Whether this is the credit of so much of a transfer.
+    /// Whether this entry credits `amount` for `request`. The request digests are compared only if both sides
+    /// have the full request.
     #[must_use]
     pub fn is_credit_of(&self, request: &Remittance, amount: Amount) -> bool {
         (self.kind, self.to_account, self.amount) == (EntryKind::Credited, request.to_account, amount)

@@ -1,13 +1,19 @@
-//! Cross-cluster transfers as a web node and its coordinators see them (docs/guides/several-clusters.md). No I/O.
+//! The protocol between web nodes and coordinators for cross-cluster transfers
+//! (docs/guides/several-clusters.md). This crate does no I/O.
+//!
+//! Each cluster has a *transit account* for every partner cluster. The sending cluster reserves the payer's
+//! money. A coordinator then credits the payee from the receiving cluster's transit account, and posts the
+//! reservation to the sending cluster's. The credit has a deterministic id, so it executes at most once
+//! however many coordinators retry it.
 //!
 //! | file | job |
 //! |---|---|
-//! | `amount` | amounts that clusters with different decimals can compare |
-//! | `remittance` | the request behind a transfer, which its credit carries |
-//! | `links` | this cluster's histories, and what it relies on in other clusters |
-//! | `listing` | open transfers, divided among the coordinators |
-//! | `steps` | what a coordinator asks of a cluster, as ledger operations |
-//! | `entries` | what has been posted and credited, for comparisons |
+//! | `amount` | amounts that are comparable between clusters with different decimal precision |
+//! | `remittance` | a transfer's original request, which travels with its credit |
+//! | `links` | this cluster's histories, and the positions in other clusters that its log depends on |
+//! | `listing` | pages of open transfers, sharded among the coordinators |
+//! | `steps` | translates a coordinator's steps into ledger operations |
+//! | `entries` | a transit account's posts, credits and returns, for reconciliation |
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,9 @@
-//! This cluster's histories, and what it relies on in other clusters: the engine's state, followed from its events.
+//! Mirrors the engine's cross-cluster fencing state by following its events.
+//!
+//! Every failover or restore starts a new *history* of a cluster. A restore can reuse event numbers, so a
+//! position names both a history and an event. A *link* records the latest position in a partner cluster that
+//! this cluster's log depends on. If the partner no longer has that position, it has lost data, and transfers
+//! must stop until a repair.
 
 use persist::{Persist, persist};
 use serde::{Deserialize, Serialize};
@@ -8,7 +13,8 @@ use wire::batch::{Action, HistoryId, LinkState, Partner, Step};
 use wire::event::EventData;
 use wire::{AccountName, Event, Outbound};
 
-/// 64 bits, as 16 hexadecimal digits: JSON numbers are too short for most readers.
+/// A 64-bit identifier, serialised as 16 hexadecimal digits because most JSON parsers lose precision on
+/// numbers that large.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Token(pub u64);
@@ -87,19 +93,19 @@ impl Persist for Link {
     }
 }
 
-/// The histories and links of a cluster up to one event.
+/// A cluster's histories and its links to other clusters, as of the last applied event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Links {
-    /// Each history of the log with its first event, the oldest first.
+    /// The id and first event number of each history in the log, oldest first.
     histories: Vec<(u64, u64)>,
-    /// By transit account.
+    /// The link to each partner cluster, keyed by its transit account.
     links: BTreeMap<AccountName, Link>,
 }
 
 persist!(Links { histories, links });
 
 impl Links {
-    /// Applies the next event that is no drop copy.
+    /// Applies the next event. The caller must skip drop copies.
     pub fn apply(&mut self, event: &Event<'_>) {
         let (header, attachments) = (event.header(), event.attachments());
         let history = (header.cause_chain.0, header.outbound.0);
@@ -125,7 +131,7 @@ impl Links {
         }
     }
 
-    /// The position of the last applied event, which has this number.
+    /// The cluster's current position, given the number of the last applied event.
     #[must_use]
     pub fn position(&self, last: Outbound) -> Position {
         Position { history: Token(self.histories.last().map_or(0, |(chain, _)| *chain)), seq: last.0 }
@@ -137,7 +143,8 @@ impl Links {
         self.links.get(&via).copied().unwrap_or_default()
     }
 
-    /// Whether the log up to the event `last` has a position. If not, the position is lost, or has not been applied yet.
+    /// Whether the log, applied up to event `last`, contains `position`. If not, the position was either lost
+    /// or has not been applied yet.
     #[must_use]
     pub fn has(&self, position: Position, last: Outbound) -> bool {
         let Some(at) = self.histories.iter().rposition(|(chain, _)| *chain == position.history.0) else {

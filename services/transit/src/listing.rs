@@ -1,4 +1,7 @@
-//! Open transfers, divided among the coordinators that ask for them.
+//! Lists open cross-cluster transfers, sharded among the coordinators that poll for them.
+//!
+//! Sharding only avoids duplicate work. Every step is idempotent, so overlapping shares are harmless and
+//! coordinators need not agree on them.
 
 use crate::{Amount, Link, Position, Remittance, Token};
 use serde::{Deserialize, Serialize};
@@ -6,15 +9,16 @@ use std::collections::BTreeMap;
 use utoipa::ToSchema;
 use wire::{AccountName, ClOrdId, Nanos};
 
-/// The most transfers or entries in a page.
+/// The maximum number of transfers or entries in a page.
 pub const PAGE_LEN: usize = 1_000;
-/// The most other clusters in a [`Poll`].
+/// The maximum number of partner clusters in a [`Poll`].
 pub const MAX_PARTNERS: usize = 100;
-/// A page ends once its original requests have so many bytes.
+/// A page ends early once the original client requests in it total this many bytes.
 const PAGE_BYTES: usize = 128 << 10;
-/// A coordinator that has not asked for this time loses its share.
+/// A coordinator that has not polled for this long loses its share of the transfers.
 const SHARE_TIMEOUT: Nanos = Nanos(3 * Nanos::SECOND.0);
-/// The most coordinators that share the transfers to one cluster. Any further one is offered all of them.
+/// The maximum number of coordinators that share the transfers to one cluster. Any additional coordinator is
+/// offered every transfer.
 const MAX_SHARES: usize = 64;
 
 /// A coordinator's question for the state of a cluster.
@@ -96,8 +100,9 @@ pub struct Listed {
 }
 
 impl PartnerListing {
-    /// Fills the page from the open transfers after [`Self::listed`], each with its event. `describe` returns `None` for one that cannot
-    /// be read now: it is left out, and delays no other.
+    /// Fills the page from `open`, which yields the open transfers after [`Self::listed`] with their event
+    /// numbers. If `describe` returns `None`, the transfer is counted as unreadable and skipped, so that it
+    /// does not block the others.
     pub fn fill<T>(
         &mut self,
         open: impl IntoIterator<Item = (u64, T)>,
@@ -132,20 +137,23 @@ pub struct Share {
 }
 
 impl Share {
-    /// Whether the transfer that was sent with this event is in it.
+    /// Whether the transfer sent at event `seq` belongs to this share.
     #[must_use]
     pub const fn contains(self, seq: u64) -> bool {
-        // Fibonacci hashing, since the events of transfers often have equal distances.
+        // Use Fibonacci hashing. Transfers' event numbers are often evenly spaced, which would skew a plain
+        // modulo.
         (seq.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 32) % self.others.saturating_add(1) == self.index
     }
 }
 
-/// The coordinators that have asked lately. Shares only save work: any coordinator may carry any transfer.
+/// The coordinators that have polled recently, per transit account. Shares only avoid duplicate work: any
+/// coordinator may safely process any transfer.
 #[derive(Clone, Debug, Default)]
 pub struct Shares(BTreeMap<AccountName, BTreeMap<Token, Nanos>>);
 
 impl Shares {
-    /// The share of a coordinator that asks now for the transfers through a transit account.
+    /// Records a poll by `coordinator` and returns its share of the transfers through the transit account
+    /// `via`.
     pub fn join(&mut self, now: Nanos, via: AccountName, coordinator: Token) -> Share {
         let seen = self.0.entry(via).or_default();
         seen.retain(|other, at| *other != coordinator && now.since(*at) < SHARE_TIMEOUT);

@@ -1,4 +1,7 @@
-//! The request behind a cross-cluster transfer. Its credit carries it, so that the receiving cluster's log has all that a repair needs.
+//! The original request of a cross-cluster transfer.
+//!
+//! The credit carries the request as an attachment, so it is also stored in the receiving cluster's log. If
+//! the sending cluster later loses the debit, a repair can rebook it from that copy.
 
 use crate::Amount;
 use base64::Engine as _;
@@ -11,17 +14,18 @@ use wire::{
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// The id under which the other cluster credits a transfer. It depends on nothing else, so all coordinators use the same one.
-/// Clients cannot find two transfers that share one.
+/// The idempotency key under which the receiving cluster credits a transfer sent by `cluster`. It depends
+/// only on the arguments, so all coordinators derive the same key. The hash is cryptographic, so clients
+/// cannot construct a collision.
 #[must_use]
 pub fn credit_id(cluster: &str, participant: ParticipantId, id: ClOrdId) -> ClOrdId {
     derived_id(&[&participant.0.to_le_bytes(), IntoBytes::as_bytes(&id), cluster.as_bytes()])
 }
 
-/// An id that follows from these bytes.
+/// Derives a deterministic id by hashing `parts`.
 #[must_use]
 pub fn derived_id(parts: &[&[u8]]) -> ClOrdId {
-    /// Hexadecimal digits that fit into an id.
+    /// The number of hexadecimal digits that fit into an id.
     const DIGITS: usize = 38;
     let mut hasher = blake3::Hasher::new();
     parts.iter().for_each(|part| _ = hasher.update(part));
@@ -32,9 +36,10 @@ pub fn derived_id(parts: &[&[u8]]) -> ClOrdId {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct Remittance {
-    /// The participant that has sent it. For forwarded money: the owner of the moved account.
+    /// The sending participant. For money forwarded from an account that moved to another cluster, this is
+    /// that account's owner.
     pub participant: ParticipantId,
-    /// That participant's id for it.
+    /// The sending participant's id for the transfer.
     pub id: ClOrdId,
     /// The debit account. Empty if the web node lacks the request; see [`Self::is_whole`].
     pub from_account: AccountName,
@@ -48,18 +53,21 @@ pub struct Remittance {
     pub code: u16,
     /// The client's reference.
     pub reference: [u8; 16],
-    /// For forwarded money: the request that has credited the moved account.
+    /// For money forwarded from an account that moved to another cluster, the request that credited that
+    /// account.
     pub origin: Option<Origin>,
-    /// The client's request as one encoded operation. Empty if it cannot be booked by itself, or the fields above say all of it.
+    /// The client's request as one encoded operation. Empty if a repair cannot rebook it on its own, or if
+    /// the other fields already describe it fully.
     pub original: Vec<u8>,
 }
 
-/// The first byte of `Carried`. These bytes are in logs, so another layout needs another value.
+/// The first byte of a credit's `Carried` attachment. The attachment is persisted in logs, so a new layout
+/// needs a new value.
 const CREDIT: u8 = 1;
-/// The same for money that a repair returns to the payer.
+/// The first byte of the `Carried` attachment when a repair returns money to the payer.
 const RETURN: u8 = 2;
 
-/// The fixed part of `Carried`. The original request follows it.
+/// The fixed-size prefix of the `Carried` attachment. The client's original request follows it.
 #[derive(Clone, Copy, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 struct Head {
@@ -73,13 +81,13 @@ struct Head {
     currency: CurrencyCode,
     code: u16,
     reference: [u8; 16],
-    /// Zeros for none.
+    /// The encoded `Origin`, or zeros if the money was not forwarded.
     origin: [u8; size_of::<Origin>()],
 }
 
 impl Remittance {
-    /// Completes the fields of a `MoneySent` with its attachments. A repair's debit stands for the transfer that it settles: then that
-    /// one is returned, with `true`.
+    /// Completes a remittance built from a `MoneySent` event with that event's attachments. If the event is a
+    /// debit booked by a repair, returns the transfer that the debit settles instead, together with `true`.
     #[must_use]
     pub fn with_attachments(self, attachments: Attachments<'_>) -> (Self, bool) {
         let origin = attachments.value::<Origin>().filter(|origin| origin.step != ForwardStep::Sent);
@@ -90,21 +98,23 @@ impl Remittance {
         (Self { origin, original, ..self }, false)
     }
 
-    /// The transfer that a repair's debit or return settles, by the attachments of its event.
+    /// Given the attachments of a repair's debit or return, returns the transfer that it settles.
     #[must_use]
     pub fn settled_by(attachments: Attachments<'_>) -> Option<Self> {
-        // Any client can attach `Carried`, but only a repair `Rebook`.
+        // Trust `Carried` only together with `Rebook`. Any client can attach the former, but only a repair
+        // can attach the latter.
         attachments.value::<Rebook>()?;
         attachments.get(AttachmentKind::Carried).and_then(Self::read).map(|(settled, _)| settled)
     }
 
-    /// The text behind its reference.
+    /// The client's reference string, if the original request has one that matches `reference`.
     pub(crate) fn reference_text(&self) -> Option<&[u8]> {
         let text = self.original()?.attachments.get(AttachmentKind::Reference)?;
         (wire::batch::reference_of(str::from_utf8(text).ok()?) == self.reference).then_some(text)
     }
 
-    /// False if only receiver and amount are known. Such a transfer is credited without its request.
+    /// Whether the full request is known. If only the payee and amount are, the credit is sent without the
+    /// request attached.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         !self.from_account.is_empty()
@@ -116,20 +126,24 @@ impl Remittance {
         Operations::read(&self.original).ok()?.iter().next()
     }
 
-    /// The participant that pays, 0 for an operator, and its id for the request.
+    /// The paying participant (0 for an operator) and its id for the request.
     #[must_use]
     pub fn client(&self) -> (ParticipantId, ClOrdId) {
         self.origin.map_or((self.participant, self.id), |origin| (origin.participant, origin.request))
     }
 
-    /// The account that the client's request debits, as far as it is known. Of several, the one that pays most.
+    /// The account that the client's request debits, or the one with the largest debit if there are several.
+    /// Falls back to `from_account` without the original request.
     #[must_use]
     pub fn payer(&self) -> AccountName {
         self.original().as_ref().and_then(payer_of).unwrap_or(self.from_account)
     }
 
-    /// Equal for all executions of the same request. Some requests move another amount when a cluster executes them again after a loss:
-    /// the move of an account, the end of a hold, a transfer of what is available. Then only the difference is owed.
+    /// A hash that is the same for every execution of one request.
+    ///
+    /// Some requests can move a different amount when re-executed after data loss: moving an account,
+    /// resolving a hold, or transferring the available balance. Their digest excludes the amount, so that a
+    /// repair settles only the difference.
     #[must_use]
     pub fn digest(&self) -> [u8; 16] {
         let mut head = self.head(CREDIT);
@@ -163,12 +177,12 @@ impl Remittance {
         }
     }
 
-    /// The value of the attachment `Carried`.
+    /// Encodes this request as a `Carried` attachment.
     pub(crate) fn carried(&self, is_return: bool) -> Vec<u8> {
         [self.head(if is_return { RETURN } else { CREDIT }).as_bytes(), &self.original].concat()
     }
 
-    /// Reads `Carried`, and whether it is that of a return.
+    /// Decodes a `Carried` attachment. The flag is true for a return to the payer and false for a credit.
     pub(crate) fn read(bytes: &[u8]) -> Option<(Self, bool)> {
         let (head, original) = Head::read_from_prefix(bytes).ok()?;
         let Head { purpose, participant, id, from_account, to_account, currency, code, reference, .. } = head;
@@ -197,7 +211,9 @@ fn payer_of(operation: &Operation<'_>) -> Option<AccountName> {
     }
 }
 
-/// An operation without what differs between its executions: the gateway's id check, and the attachments of coordinators.
+/// Re-encodes a client's operation for rebooking, without the parts that vary between executions: the
+/// gateway's id check and the coordinators' attachments. Returns `None` if the operation need not or cannot
+/// be carried.
 fn bookable(original: &[u8]) -> Option<Vec<u8>> {
     use AttachmentKind::{Legs, Metadata, Reference, Reverses, ValueDate};
     let operation = Operations::read(original).ok()?.iter().next()?;
@@ -206,14 +222,15 @@ fn bookable(original: &[u8]) -> Option<Vec<u8>> {
         attachments.add_bytes(kind, operation.attachments.get(kind).unwrap_or_default());
     }
     let is_plain_remit = matches!(operation.action, Action::Remit(_)) && attachments.get().is_empty();
-    // A credit from a third cluster is booked again only by the repair with that cluster, which knows whether its debit exists.
+    // Exclude credits from a third cluster. Only the repair with that cluster may rebook them, because only
+    // it knows whether the matching debit exists.
     let is_credit = payer_of(&operation)?.cluster().is_some();
     let mut bytes = Vec::new();
     Operation::new(operation.action, attachments.get()).write(&mut bytes);
     (!is_plain_remit && !is_credit && size_of::<Head>() + bytes.len() <= MAX_CARRIED_LEN).then_some(bytes)
 }
 
-/// Payer, receiver and the client's id.
+/// Shows the payer, the payee and the client's request id.
 impl fmt::Display for Remittance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ((participant, id), payer, receiver) = (self.client(), self.payer(), self.to_account);
@@ -255,7 +272,7 @@ mod tests {
     fn the_id_of_a_credit_depends_on_cluster_participant_and_id() {
         let of = |cluster, participant, text| credit_id(cluster, ParticipantId(participant), id(text));
         let first = of("london", 1, "t-1");
-        // Transfers that are open at an upgrade keep their ids.
+        // The derivation must not change, or transfers open during an upgrade would get new credit ids.
         let released = blake3::hash(b"\x01\0\0\0t-1\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0london").to_hex();
         assert_eq!(first.text().as_str(), &released[..38]);
         let others = [of("paris", 1, "t-1"), of("london", 2, "t-1"), of("london", 1, "t-2")];

@@ -1,4 +1,8 @@
-//! What a coordinator asks of a cluster: each step is one ledger operation behind the fence, and the engine's answer has one meaning.
+//! Translates a coordinator's steps into ledger operations, and the engine's responses into outcomes.
+//!
+//! Each step is a single operation, so it is atomic. It is also fenced: it names the state of the link to the
+//! other cluster that it relies on, and the engine rejects it if the link has changed. A delayed step
+//! therefore cannot act on information that a restore or repair has superseded.
 
 use crate::{Amount, Entry, Link, Position, Remittance, Token, derived_id};
 use serde::{Deserialize, Serialize};
@@ -11,7 +15,7 @@ use wire::{
 };
 use zerocopy::{IntoBytes, TryFromBytes};
 
-/// The most steps in one request.
+/// The maximum number of steps in one request.
 pub const MAX_STEPS: usize = 250;
 
 /// Steps for one cluster. Each is executed or rejected by itself.
@@ -31,7 +35,8 @@ pub struct Steps {
 pub struct Instruction {
     /// The other cluster.
     pub cluster: String,
-    /// The event there on which the step depends. During a repair: the history of this cluster. For `link`: the present link.
+    /// The event there on which the step depends. During a repair: the history of this cluster. For `link`:
+    /// the present link.
     pub relies_on: Link,
     /// What to do.
     pub step: Step,
@@ -165,7 +170,8 @@ pub enum Outcome {
     Refused(String),
     /// Its id was used for something else, or by a rejection.
     IdTaken,
-    /// To `cancel`: the credit was not executed, and never will be. With the reason, if it was rejected before.
+    /// To `cancel`: the credit was not executed, and never will be. With the reason, if it was rejected
+    /// before.
     Cancelled(Option<String>),
     /// To `cancel`: this was executed under the id.
     Executed(Box<Entry>),
@@ -177,33 +183,34 @@ pub enum Outcome {
     Later(String),
 }
 
-/// What a web node knows of its cluster when it makes a step into an operation.
+/// The cluster state that a web node needs to translate a step into a ledger operation.
 pub trait Ledger {
-    /// The participant of the coordinators.
+    /// The participant under which the coordinators act.
     fn coordinators(&self) -> ParticipantId;
-    /// The present history.
+    /// The id of this cluster's current history, which changes with every failover or restore.
     fn history(&self) -> Token;
     /// Whether the engines accept strings as references.
     fn has_text_references(&self) -> bool {
         false
     }
-    /// The number and the decimals of a currency.
+    /// Looks up a currency's id and number of decimal places.
     fn currency(&self, code: CurrencyCode) -> Option<(CurrencyId, u8)>;
-    /// Participant, id and event of the open transfer through this transit account that has this id of its credit.
+    /// Looks up an open transfer by transit account and credit id. Returns its participant, that
+    /// participant's id for it, and the event at which it was sent.
     fn open_transfer(&self, via: AccountName, credit_id: ClOrdId) -> Option<(ParticipantId, ClOrdId, u64)>;
 }
 
 /// The engine's rejection of an operation.
 pub type Refusal = (RejectReason, Option<RefusalDetail>);
 
-/// The request that has used an id.
+/// What the log records about the request that consumed an idempotency key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UsedId {
-    /// Why it was rejected, if it was.
+    /// The rejection reason, if that request was rejected.
     pub refusal: Option<RejectReason>,
-    /// `None` before rules 6.
+    /// The fingerprint of that request's operation. `None` if it predates rules version 6.
     pub fingerprint: Option<u64>,
-    /// What it did, if it is a transfer from the transit account.
+    /// The resulting entry, if that request was a transfer out of the transit account.
     pub entry: Option<Entry>,
 }
 
@@ -219,7 +226,7 @@ fn name_of(reason: RejectReason) -> String {
     format!("{reason:?}")
 }
 
-/// The number of the reason with this name; 0 for none.
+/// The numeric code of the `RejectReason` called `name`, or 0 if there is none.
 fn reason_named(name: &str) -> u8 {
     let is_named =
         |number: &u8| RejectReason::try_read_from_bytes(&[*number]).is_ok_and(|it| name_of(it) == name);
@@ -233,16 +240,16 @@ fn encode(action: Action<'_>, attachments: &AttachmentBuffer) -> Vec<u8> {
 }
 
 impl Instruction {
-    /// The transit account of the other cluster.
+    /// The local transit account that represents the other cluster.
     #[must_use]
     pub fn via(&self) -> Option<AccountName> {
         AccountName::of_cluster(&self.cluster).ok()
     }
 
-    /// The step as one encoded operation.
+    /// Encodes the step as one ledger operation.
     ///
     /// # Errors
-    /// The outcome, if it is known without the engine.
+    /// Returns the step's outcome if it can be decided without asking the engine.
     pub fn operation(&self, ledger: &impl Ledger) -> Result<Vec<u8>, Outcome> {
         let via = self.via().ok_or_else(|| Outcome::refused(RejectReason::UnknownAccount))?;
         let relies_on = self.relies_on.into();
@@ -294,7 +301,8 @@ impl Instruction {
                 };
                 encode(Action::Transfer(&transfer), &attached)
             }
-            // No hold is named like the request that voids it, so this is always rejected, and that uses up the id.
+            // Cancel a credit by consuming its idempotency key. The request voids a hold with the request's
+            // own id, which cannot exist, so the engine always rejects it and the rejection uses up the key.
             &Step::Cancel { id } => {
                 let (amount, action) = (Money(0), HoldAction::Void);
                 encode(
@@ -310,8 +318,9 @@ impl Instruction {
                     }
                     _ => (HoldAction::Post, 0),
                 };
-                // A restored cluster rejects a late post of a transfer that it has lost. That must not use up the id with which the
-                // transfer is posted once a repair has booked it again, so the id derives from the transfer's position.
+                // Derive the request id from the history and the transfer's event number. A restored cluster
+                // rejects a delayed post of a transfer that it has lost, and that rejection must not consume
+                // the id needed to post the transfer after a repair rebooks it.
                 let id = derived_id(&[
                     b"resolve",
                     IntoBytes::as_bytes(id),
@@ -372,7 +381,8 @@ impl Instruction {
         })
     }
 
-    /// What the engine's answer means. `None` if that depends on the request that has used the operation's id: see [`Self::outcome_of_used`].
+    /// Maps the engine's response to an outcome. Returns `None` if the outcome depends on which request
+    /// consumed the operation's id; the caller then looks that up and calls [`Self::outcome_of_used`].
     #[must_use]
     pub fn outcome(&self, refusal: Option<Refusal>) -> Option<Outcome> {
         use RejectReason as R;
@@ -393,7 +403,8 @@ impl Instruction {
         }
     }
 
-    /// The outcome of a rejected operation, given the request that has used its id in the log up to the rejection.
+    /// Decides the outcome of a rejected operation. `used` is the request, if any, that had consumed the
+    /// operation's id as of the rejection.
     #[must_use]
     pub fn outcome_of_used(
         &self,
@@ -409,7 +420,9 @@ impl Instruction {
             }
             (Step::Cancel { .. }, None, Some(entry)) => Outcome::Executed(Box::new(entry)),
             (Step::Cancel { .. }, ..) => Outcome::IdTaken,
-            // The cancel that follows compares a credit from before rules 6.
+            // A credit from before rules version 6 has no fingerprint, so the next arm reports it as
+            // rejected. The coordinator then sends a cancel, whose response lets it compare the executed
+            // credit.
             (Step::Credit { .. }, None, _) if fingerprint.is_some() && is_same => Outcome::Done,
             (Step::Credit { .. }, ..) => Outcome::refused(refusal.unwrap_or(RejectReason::IdReused)),
             (_, None, _) if is_same => Outcome::Done,

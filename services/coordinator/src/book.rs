@@ -1,31 +1,33 @@
-//! What two clusters have booked of the transfers from one to the other, and where they differ.
+//! Reconciles the sender's and the receiver's records of the transfers from one cluster to another.
 //!
-//! Every post, credit and return names the request that it belongs to, also one that a repair has booked under an id of its own. The
-//! books agree if, for each request, as much was posted as was credited or returned.
+//! Every post, credit and return identifies its original request, even if a repair booked it under another
+//! id. The clusters agree if, for each request, the amount posted equals the amount credited or returned.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use transit::{Amount, Entry, EntryKind, Listed, Remittance, credit_id};
 use wire::ClOrdId;
 
-/// A request: the id of its credit, and its digest. A cluster that has lost a request can use its id for another one.
+/// Identifies a request by its credit id and its digest. The id alone is not enough, because a cluster that
+/// has lost a request may accept a different one under the same id.
 pub(crate) type Key = (ClOrdId, [u8; 16]);
 
 /// A request whose posts and credits are not equal.
 #[derive(Clone, Debug)]
 struct Tally {
     request: Remittance,
-    /// Posted, less credited and returned.
+    /// The amount posted minus the amounts credited and returned.
     balance: Amount,
 }
 
-/// The transfers from one cluster to another.
+/// The reconciliation state of the transfers in one direction between two clusters.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Book {
     from: String,
     to: String,
     tallies: BTreeMap<Key, Tally>,
-    /// Credits that carry no request, until a transfer with their id and terms is found.
+    /// Credits with no request attached. Each stays here until a transfer with the same id and terms is
+    /// found.
     anonymous: BTreeMap<ClOrdId, Entry>,
     /// The ids of all credits.
     credited: BTreeSet<ClOrdId>,
@@ -38,15 +40,16 @@ pub(crate) struct Book {
 /// What is wrong with a transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DifferenceKind {
-    /// It was posted, and the other cluster has not credited it.
+    /// Money was destroyed: the sender posted the transfer, but the receiver has not credited it.
     Lost,
-    /// It was credited, and is neither posted nor open.
+    /// Money was created: the receiver credited the transfer, but it is neither posted nor open at the
+    /// sender.
     Made,
-    /// It is open, and the other cluster has credited another request under its id.
+    /// The transfer is open, but the receiver has credited a different request under its id.
     IdTaken,
 }
 
-/// A contradiction between two clusters.
+/// A discrepancy between two clusters' records of a transfer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
     /// The id of the credit.
@@ -55,7 +58,7 @@ pub struct Difference {
     pub from: String,
     /// The cluster that was to receive it.
     pub to: String,
-    /// Amount, currency, payer, receiver and the client's id.
+    /// A description for operators: amount, currency, payer, payee and the client's id.
     pub transfer: String,
     /// What is wrong.
     pub kind: DifferenceKind,
@@ -82,22 +85,23 @@ pub struct Comparison {
     pub in_flight: usize,
     /// Transfers that are not credited yet.
     pub waiting: usize,
-    /// The contradictions.
+    /// The discrepancies found.
     pub differences: Vec<Difference>,
 }
 
 /// The next thing that a repair does for a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Fix {
-    /// An open transfer is credited already.
+    /// Post this open transfer, which has already been credited.
     Post(Listed),
-    /// An earlier repair's debit has no credit any more.
+    /// Void this debit from an earlier repair, whose matching credit no longer exists.
     Void(Listed),
-    /// An open transfer needs a credit under another id.
+    /// Credit this open transfer under a new id, because another credit has used its own.
     Carry(Listed),
-    /// So much was posted and not credited. `is_id_free`: no credit has the request's own id.
+    /// Credit `amount`, which was posted but not credited. `is_id_free` is true if no credit has used the
+    /// request's regular credit id.
     Credit { request: Remittance, amount: Amount, is_id_free: bool },
-    /// So much was credited and not debited.
+    /// Debit `amount`, which was credited without a matching debit.
     Debit { request: Remittance, amount: Amount },
 }
 
@@ -122,7 +126,7 @@ impl Book {
         }
     }
 
-    /// Books the anonymous credit of a transfer, if there is one.
+    /// Attributes a matching credit in `anonymous` to `request`, if there is one.
     fn claim(&mut self, key: Key, request: &Remittance) {
         if self.anonymous.get(&key.0).is_some_and(|credit| credit.is_credit_of(request, request.amount)) {
             self.anonymous.remove(&key.0);
@@ -147,7 +151,8 @@ impl Book {
         let (key, is_post) = (self.key(&request), entry.kind == EntryKind::Posted);
         if is_post {
             self.posted += 1;
-            // A late post can arrive between the two reads. As both open and posted, the transfer would be credited again.
+            // A post can land between reading the open transfers and reading the entries. Remove the transfer
+            // from `open`, or a repair would credit it a second time.
             let posted_id = entry.credit_id;
             if let Some(open) = self.open.get_mut(&key) {
                 open.retain(|transfer| transfer.credit_id != posted_id);
@@ -167,7 +172,7 @@ impl Book {
         }
     }
 
-    /// The ids of all that is not settled in the entries read so far.
+    /// The credit ids of all requests that do not balance in the entries read so far.
     pub(crate) fn unsettled(&self) -> BTreeSet<ClOrdId> {
         self.tallies.keys().map(|(id, _)| *id).chain(self.anonymous.keys().copied()).collect()
     }
@@ -176,7 +181,8 @@ impl Book {
         self.tallies.get(key).map(|tally| tally.balance).unwrap_or_default()
     }
 
-    /// Adds the result for this book. While money moves, only requests that were `unsettled` before the last reads can be judged.
+    /// Adds this book's counts and discrepancies to `result`. Only ids that were already `unsettled` before
+    /// the latest reads are reported, because newer imbalances may just be transfers in progress.
     pub(crate) fn compare(&self, unsettled: &BTreeSet<ClOrdId>, result: &mut Comparison) {
         let mut differ = |id: ClOrdId, transfer, kind| {
             if unsettled.contains(&id) {
@@ -220,7 +226,8 @@ impl Book {
         result.agreed += self.posted.saturating_sub(lost);
     }
 
-    /// One fix for each request that needs any. Nothing but the repair may have posted or credited since the books were read.
+    /// Returns the next fix for each request that needs one. This is valid only if nothing but the repair
+    /// itself has posted or credited since the books were read.
     pub(crate) fn fixes(&self) -> BTreeMap<Key, Fix> {
         let mut fixes = BTreeMap::new();
         for (key, Tally { request, balance }) in &self.tallies {

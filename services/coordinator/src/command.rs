@@ -20,10 +20,12 @@ pub struct CoordinateArgs {
     /// The clusters, and how their web nodes are reached. The file holds tokens.
     #[arg(long, value_name = "FILE", default_value = "coordinator.toml")]
     config: PathBuf,
-    /// Compare the books of all clusters once, transfer by transfer, instead of carrying money. It can be done at any time.
+    /// Compare the books of all clusters once, transfer by transfer, instead of carrying money. It can be
+    /// done at any time.
     #[arg(long)]
     compare: bool,
-    /// Settle what a cluster has lost, and let stopped transfers continue. It can be repeated, and run while coordinators and clients run.
+    /// Settle what a cluster has lost, and let stopped transfers continue. It can be repeated, and run while
+    /// coordinators and clients run.
     #[arg(long, conflicts_with = "compare")]
     repair: bool,
     /// End when the process that has started this one ends.
@@ -32,10 +34,10 @@ pub struct CoordinateArgs {
 }
 
 impl CoordinateArgs {
-    /// Carries money until the process is stopped, or compares or repairs the books.
+    /// Runs a coordinator until the process is stopped, or performs a one-off comparison or repair.
     ///
     /// # Errors
-    /// The configuration is not valid, the books differ, or a cluster does not answer.
+    /// The configuration is invalid, the clusters' books differ, or a cluster does not respond.
     pub fn run(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         if self.with_parent {
             node::args::end_with_parent()?;
@@ -83,13 +85,13 @@ impl Clusters for Console<'_> {
     }
 
     fn report(&self, line: String) {
-        // A closed pipe must not leave a repair unfinished.
+        // Ignore write errors, so that a closed pipe does not abort a repair halfway.
         let _ = writeln!(self.out.borrow_mut(), "{line}");
     }
 }
 
 impl Console<'_> {
-    /// The clusters that answer, and the errors of the others.
+    /// Asks each cluster for its name. Returns those that respond, and an error message for each of the rest.
     async fn names(&self) -> anyhow::Result<(Vec<Named>, Vec<String>)> {
         let (mut named, mut failures) = (Vec::<Named>::new(), Vec::new());
         for answer in join_all((0..self.clusters.len()).map(|at| Named::ask(self, ClusterId(at)))).await {
@@ -108,7 +110,7 @@ impl Console<'_> {
         Ok((named, failures))
     }
 
-    /// Returns the number of differences.
+    /// Compares each pair of clusters, prints the findings, and returns the number of discrepancies.
     async fn compare(&self, pairs: impl Iterator<Item = [&Named; 2]>, failures: &mut Vec<String>) -> usize {
         let mut found = Comparison::default();
         for sides in pairs {
@@ -127,7 +129,7 @@ impl Console<'_> {
         differences.len()
     }
 
-    /// Returns the number of differences that remain.
+    /// Repairs each pair of clusters and returns the number of discrepancies that remain.
     async fn repair(&self, pairs: impl Iterator<Item = [&Named; 2]>, failures: &mut Vec<String>) -> usize {
         let mut differences = 0;
         for sides @ [first, second] in pairs {
@@ -143,7 +145,8 @@ impl Console<'_> {
                         remaining.len()
                     ));
                 }
-                // Two clusters need not exchange money at all.
+                // A pair that cannot be linked is not a failure if its books agree, since two clusters may
+                // never exchange money.
                 Err(error @ (Error::NoTransitAccount { .. } | Error::OldRules(_)))
                     if self.is_in_order(sides).await =>
                 {

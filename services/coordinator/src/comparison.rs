@@ -1,4 +1,5 @@
-//! Reads the books of two clusters, and compares them. It can be done while money moves. All I/O is behind [`Clusters`].
+//! Reads two clusters' records of their transfers and reconciles them. This is safe while transfers are
+//! running. All I/O goes through [`Clusters`].
 
 use crate::book::{Book, Comparison};
 use crate::core::{Action, Answer, ClusterId};
@@ -6,14 +7,15 @@ use crate::fence::{PairState, Stop, View};
 use transit::{EntryKind, Listed, Outcome, PartnerListing, PartnerPoll, Poll, Position, Token};
 use wire::Nanos;
 
-/// How often a request is sent. A failover, or a web node that catches up, takes some seconds.
+/// The maximum number of attempts per request. It allows for the few seconds that a failover or a lagging web
+/// node needs.
 const ATTEMPTS: usize = 40;
 /// The pause between two attempts.
 const PAUSE: Nanos = Nanos::from_millis(250);
-/// How often a comparison or repair starts again because a cluster has failed over or was restored meanwhile.
+/// How many times a comparison or repair restarts if a cluster fails over or is restored while it runs.
 const RESTARTS: usize = 5;
 
-/// The clusters of the configuration, for a comparison or a repair.
+/// The I/O that a comparison or repair needs: requests to clusters, timers, randomness and output.
 pub trait Clusters {
     /// Sends one request.
     fn ask(&self, cluster: ClusterId, action: &Action) -> impl Future<Output = Answer>;
@@ -25,21 +27,21 @@ pub trait Clusters {
     fn report(&self, line: String);
 }
 
-/// Why a comparison or a repair has not come to its end.
+/// Why a comparison or repair did not complete.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// A cluster does not answer.
     #[error("{cluster} does not answer: {problem}")]
     Unanswered {
-        /// Its name, or its place in the configuration.
+        /// The cluster's name, or its index in the configuration if the name is not known yet.
         cluster: String,
         /// The last error.
         problem: String,
     },
-    /// A cluster has begun another history, so what was read from it may be lost.
+    /// A cluster failed over or was restored, so data already read from it may no longer be in its log.
     #[error("{0} keeps failing over: try again when it is stable")]
     HistoryChanged(String),
-    /// A cluster is below rules 6.
+    /// A cluster has not activated rules version 6.
     #[error("{0} is below rules 6: run `lockstep rules 6` there")]
     OldRules(String),
     /// A transit account is missing.
@@ -47,12 +49,12 @@ pub enum Error {
         "{cluster} has no account to-{other} that this key owns and that may go below zero: open it as docs/guides/several-clusters.md says"
     )]
     NoTransitAccount {
-        /// The cluster that lacks it.
+        /// The cluster that lacks the transit account.
         cluster: String,
-        /// The cluster that it would stand for.
+        /// The partner cluster that the account would represent.
         other: String,
     },
-    /// Another repair has stopped the pair since.
+    /// A newer repair has taken over this pair of clusters.
     #[error("another repair has taken over: let it finish, or run this one again")]
     TakenOver,
     /// A step of a repair is rejected.
@@ -62,15 +64,15 @@ pub enum Error {
         cluster: String,
         /// The step.
         what: String,
-        /// Why.
+        /// The rejection reason.
         reason: String,
     },
 }
 
-/// A cluster of the configuration that has answered.
+/// A configured cluster together with the name that it reported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Named {
-    /// Its place in the configuration.
+    /// The cluster's index in the configuration.
     pub id: ClusterId,
     /// Its name.
     pub name: String,
@@ -88,7 +90,7 @@ impl Named {
         Ok(Self { id, name: unnamed.request(clusters, &Action::Poll(Poll::default()), name).await? })
     }
 
-    /// Repeats a request until `accept` returns a value for its answer.
+    /// Retries a request, up to `ATTEMPTS` times, until `accept` returns a value for the response.
     async fn request<T>(
         &self,
         clusters: &impl Clusters,
@@ -115,19 +117,20 @@ impl Named {
     }
 }
 
-/// Two clusters and their books. All that is read from a cluster is of one history, and no read is older than an earlier answer.
+/// Reads the books of two clusters consistently. All data from a cluster comes from one history, and reads
+/// are monotonic: a response older than an earlier one is discarded and retried.
 pub(crate) struct Pair<'a, C> {
     pub(crate) clusters: &'a C,
     pub(crate) sides: [&'a Named; 2],
-    /// The latest answer of each side.
+    /// The highest position seen in a response from each cluster.
     pub(crate) positions: [std::cell::Cell<Option<Position>>; 2],
-    /// The last entry that was read from each side.
+    /// The pagination cursor into each cluster's entries.
     listed: [u64; 2],
-    /// The transfers from each side.
+    /// The book of each direction, indexed by the sending side.
     pub(crate) books: [Book; 2],
 }
 
-/// Runs an attempt again as long as it ends because a history has changed.
+/// Runs `attempt`, restarting it up to `RESTARTS` times if a cluster's history changes meanwhile.
 pub(crate) async fn in_one_history<T>(attempt: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     for _ in 0..RESTARTS {
         match attempt().await {
@@ -148,7 +151,8 @@ impl<'a, C: Clusters> Pair<'a, C> {
         self.positions[side].get().unwrap_or_default()
     }
 
-    /// Records the position of an answer. Returns whether no earlier answer had a later one.
+    /// Records a response's position. Returns false if it is older than one already seen, and fails if the
+    /// history has changed.
     fn observe(&self, side: usize, position: Position) -> Result<bool, Error> {
         let known = self.positions[side].get().unwrap_or(position);
         if known.history != position.history {
@@ -179,7 +183,8 @@ impl<'a, C: Clusters> Pair<'a, C> {
         let accept = |answer| {
             let Answer::Listing(mut listing) = answer else { return Ok(None) };
             let is_current = self.observe(side, listing.position)?;
-            // The credit of a transfer that is left out, or listed without its request, would seem to lack a debit.
+            // Accept only complete pages. If a transfer were omitted or listed without its request, its
+            // credit would appear to have no debit.
             let is_whole = |page: &PartnerListing| {
                 page.unreadable == 0 && page.sent.iter().all(|it| it.request.is_whole())
             };
@@ -188,7 +193,8 @@ impl<'a, C: Clusters> Pair<'a, C> {
         self.sides[side].request(self.clusters, &Action::Poll(Poll { partners: vec![partner] }), accept).await
     }
 
-    /// Reads the entries that were added since the last time. The sides take turns, so that most entries are settled soon.
+    /// Reads the entries added since the previous call. Pages alternate between the clusters, so that most
+    /// entries are matched and dropped early.
     pub(crate) async fn read_entries(&mut self) -> Result<(), Error> {
         let mut has_more = [true; 2];
         while has_more.contains(&true) {
@@ -222,7 +228,7 @@ impl<'a, C: Clusters> Pair<'a, C> {
         Ok(())
     }
 
-    /// Why coordinators carry nothing between the two, if they do not.
+    /// Returns why transfers between the two clusters are stopped, or `None` if they are not.
     async fn stop(&self) -> Result<Option<Stop>, Error> {
         let links = [self.poll(0, None, None).await?.link, self.poll(1, None, None).await?.link];
         let mut views = [View::default(); 2];
@@ -236,7 +242,8 @@ impl<'a, C: Clusters> Pair<'a, C> {
     }
 }
 
-/// Compares the books of two clusters, adds what it finds to `result`, and returns why their transfers are stopped, if they are.
+/// Compares the books of two clusters, adds what it finds to `result`, and returns why their transfers are
+/// stopped, if they are.
 ///
 /// # Errors
 /// A cluster does not answer.
@@ -249,7 +256,9 @@ pub async fn compare(
         let mut pair = Pair::new(clusters, sides);
         pair.read_entries().await?;
         let unsettled = pair.books.each_ref().map(Book::unsettled);
-        // What was posted by now is credited in the next read. What was credited is open now, or posted in the next read.
+        // The order of reads rules out false alarms. A transfer seen as posted so far must appear as credited
+        // by the second read of entries. One seen as credited must either still be open, or appear as posted
+        // by that read.
         pair.read_open().await?;
         pair.read_entries().await?;
         let stop = pair.stop().await?;

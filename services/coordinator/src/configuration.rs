@@ -1,4 +1,4 @@
-//! The clusters between which money is carried, as a file of TOML.
+//! The coordinator's TOML configuration, which lists the clusters to connect.
 //!
 //! ```toml
 //! [[cluster]]
@@ -10,7 +10,8 @@
 //! token = "77a0…"
 //! ```
 //!
-//! Each cluster says its own name, so that no two coordinators can know it by different ones.
+//! Cluster names are not configured here. Each cluster reports its own, so coordinators cannot disagree about
+//! them.
 
 use anyhow::{Context, ensure};
 use serde::Deserialize;
@@ -69,7 +70,7 @@ impl Configuration {
     /// # Errors
     /// The text is not valid. The error shows no token.
     pub fn parse(text: &str) -> anyhow::Result<Self> {
-        // The parser's own message would show the text.
+        // Replace the parser's error message, which would quote the file and could leak a token.
         let file: File = toml::from_str(text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start).min(text.len());
             let line = text.as_bytes()[..start].iter().filter(|byte| **byte == b'\n').count() + 1;

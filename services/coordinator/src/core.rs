@@ -1,4 +1,9 @@
-//! Carries money from cluster to cluster. A state machine without I/O: it says what to request, and reads the answers.
+//! The state machine that drives cross-cluster transfers. It does no I/O: the caller sends the requests that
+//! it emits and feeds back the responses.
+//!
+//! The coordinator polls each cluster for open transfers, credits each in the receiving cluster, and then
+//! posts it in the sending one. A rejected credit is cancelled before the transfer is voided, because a
+//! delayed copy or another coordinator's attempt could otherwise still succeed.
 //!
 //! ```text
 //!   listed ──▶ credit ──done──▶ post
@@ -11,10 +16,13 @@
 //! ```
 //!
 //! # Invariants
-//! - Money is posted only after the other cluster has answered that it is credited, and voided only after it has answered that
-//!   the id of the credit is used up by a refusal. Each step names the position of the answer on which it depends.
-//! - A transfer is carried only in the state of its pair in which it was listed. Any change of that state drops it.
-//! - Nothing is kept. Each step can be repeated, by any coordinator and in any order: the clusters execute it once.
+//!
+//! - A transfer is posted only after the receiver confirms the credit, and voided only after the receiver
+//!   confirms that a rejection has consumed the credit's id. Each step names the log position of the response
+//!   that it depends on.
+//! - A transfer is processed only while its pair of clusters stays in the fencing state in which it was
+//!   listed. Any state change drops it from memory until it is listed again.
+//! - Nothing is persisted. Steps are idempotent, so any coordinator may repeat them in any order.
 
 use crate::fence::{PairState, Stop, View};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -24,43 +32,48 @@ use transit::{
 };
 use wire::{ClOrdId, Nanos};
 
-/// Steps that may be in flight to one cluster. They fit into one bulk, and into half of a key's default rate.
+/// The maximum number of steps in flight to one cluster. This fits within the limit of a bulk request, and
+/// within half of an API key's default rate limit.
 const MAX_IN_FLIGHT: usize = 500;
-/// The most transfers in memory from one cluster to another. More are read when some of these are done.
+/// The number of transfers held in memory per route at which listing pauses until some complete.
 const MAX_TRANSFERS: usize = 10_000;
 /// Time between two polls of a cluster.
 const POLL_INTERVAL: Nanos = Nanos::from_millis(100);
-/// Time after which all transfers are listed again: another coordinator may have given up on some.
+/// How often listing restarts from the beginning, to pick up transfers that another coordinator abandoned.
 const RESCAN_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// The pause after the first request without an answer. It doubles each time.
+/// The initial retry delay. It doubles after each consecutive failure.
 const FIRST_RETRY: Nanos = Nanos::from_millis(50);
-/// The longest pause of a step.
+/// The maximum retry delay for a step.
 const LAST_RETRY: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// The longest pause of a poll.
+/// The maximum retry delay for a poll.
 const LAST_POLL_RETRY: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// After so many polls without an answer, the transfers of a cluster are dropped until it answers again.
+/// After this many consecutive failed polls, a cluster counts as down and its transfers are dropped from
+/// memory until it responds again.
 const POLLS_UNTIL_DOWN: u32 = 3;
-/// A coordinator whose steps fail for so long leaves its share to the others.
+/// If its steps keep failing for this long, a coordinator stops claiming a share of the transfers, so that
+/// others take them over.
 const FAILING_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// A stop is reported once it has lasted so long: a web node that is behind lacks positions too.
+/// How long transfers must be stopped before that is reported. A briefly lagging web node looks the same as a
+/// cluster that has lost history.
 const REPORT_AFTER: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// What needs an operator is reported again after this time.
+/// How often a problem that needs an operator is reported again.
 const REPORT_INTERVAL: Nanos = Nanos(60 * Nanos::SECOND.0);
 
-/// A cluster, by its place in the configuration.
+/// A cluster's index in the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClusterId(pub usize);
 
-/// What a cluster is asked.
+/// The operation that a request asks a cluster to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// For its position, its links and its open transfers.
+    /// Read the cluster's position, links and open transfers.
     Poll(Poll),
-    /// To execute a step behind the fence.
+    /// Execute a fenced step, which the engine rejects if the link to the other cluster has changed.
     Step(Instruction),
-    /// To credit, cancel, post or void for a cluster with which it is not linked. `relies_on` is zero.
+    /// Credit, cancel, post or void without fencing, because the two clusters are not linked. `relies_on` is
+    /// zero.
     Unfenced(Instruction),
-    /// For the entries of a transit account.
+    /// Read a page of a transit account's entries.
     Entries {
         /// The other cluster.
         cluster: String,
@@ -72,76 +85,77 @@ pub enum Action {
 /// A request to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// Its number, which the answer repeats.
+    /// The correlation id to pass back with the response.
     pub number: u64,
     /// The cluster.
     pub cluster: ClusterId,
-    /// What it is asked.
+    /// The operation to perform.
     pub action: Action,
 }
 
-/// What a cluster has answered.
+/// A cluster's response to a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// To [`Action::Poll`].
+    /// The response to [`Action::Poll`].
     Listing(Listing),
-    /// To [`Action::Step`] and [`Action::Unfenced`].
+    /// The response to [`Action::Step`] or [`Action::Unfenced`].
     Step(StepResult),
-    /// To [`Action::Entries`].
+    /// The response to [`Action::Entries`].
     Entries(Entries),
-    /// Nothing is known, or it may be done later.
+    /// The outcome is unknown or the failure is temporary, so the request should be retried.
     Unanswered {
-        /// How long to wait at least.
+        /// The minimum delay before retrying.
         wait: Nanos,
-        /// What went wrong, for people.
+        /// A human-readable description of the failure.
         problem: String,
     },
 }
 
 impl Answer {
-    /// No answer, for this reason.
+    /// An `Unanswered` response with no minimum retry delay.
     pub fn none(problem: impl Into<String>) -> Self {
         Self::Unanswered { wait: Nanos(0), problem: problem.into() }
     }
 }
 
-/// What has happened, for logs and metrics.
+/// A notification from the coordinator, for logs and metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// Money has arrived, and the sender's is posted.
+    /// A transfer completed: the receiver credited it and the sender posted it.
     Posted {
         /// The id of the credit.
         id: ClOrdId,
     },
-    /// Money was refused, and the sender has it back.
+    /// The credit was rejected, and the sender released the reserved money to the payer.
     Voided {
         /// The id of the credit.
         id: ClOrdId,
         /// Why it was refused.
         refusal: Option<String>,
     },
-    /// Money is for a cluster that the configuration does not have.
+    /// Open transfers are addressed to a cluster that is not in the configuration.
     UnknownCluster {
         /// Its name.
         name: String,
     },
-    /// Two clusters of the configuration have this name. No money is carried to them.
+    /// Two configured clusters report the same name. No transfers are delivered to either.
     SameName {
         /// The name.
         name: String,
     },
-    /// The other cluster has used the id for something else, or a request is refused that must not be. An operator must look at it.
+    /// An operator must intervene: the receiver used a credit id for something else, or a request that should
+    /// always succeed was rejected.
     Blocked {
         /// The id of the request.
         id: ClOrdId,
-        /// What was answered.
+        /// A description of the response.
         reason: String,
     },
     /// Transfers between two clusters are stopped in both directions.
     Stopped {
-        /// Their names.
+        /// The names of the two clusters.
         clusters: [String; 2],
-        /// Why.
+        /// The reason for the stop.
         stop: Stop,
     },
     /// Transfers that were reported as stopped run again.
@@ -164,11 +178,11 @@ enum Phase {
 struct Progress {
     transfer: Listed,
     phase: Phase,
-    /// The receiving cluster's answer, on which a post or void depends.
+    /// The log position of the receiving cluster's response. The post or void names it as its dependency.
     answered_at: Position,
-    /// Requests without an answer, one after the other.
+    /// The number of consecutive failed attempts, which drives the backoff.
     failures: u32,
-    /// When it was first listed.
+    /// When this coordinator first saw the transfer.
     since: Nanos,
 }
 
@@ -182,20 +196,20 @@ type TransferKey = (RouteId, ClOrdId);
 struct Route {
     /// What the sending cluster has reported about the other one.
     view: Option<View>,
-    /// The last listed position.
+    /// The pagination cursor into the sender's open transfers.
     listed: u64,
     rescan_at: Nanos,
     share: Share,
     transfers: BTreeMap<ClOrdId, Progress>,
 }
 
-/// Two clusters, the lower id first.
+/// The fencing state shared by both directions between two clusters.
 #[derive(Clone, Debug, Default)]
 struct Pair {
     state: PairState,
-    /// Rises with each change of the state, so that answers to earlier requests are recognised.
+    /// Incremented on every state change, so that responses to requests from an earlier state can be ignored.
     generation: u64,
-    /// When the link may be replaced; `None` while that request is in flight.
+    /// When the next link update may be sent, or `None` while one is in flight.
     link_at: Option<Nanos>,
     report_at: Nanos,
     is_reported: bool,
@@ -207,20 +221,20 @@ fn pair_of([from, to]: RouteId) -> RouteId {
 
 #[derive(Clone, Debug, Default)]
 struct Cluster {
-    /// Known from its first answer.
+    /// The name that the cluster reports, or `None` until it first responds.
     name: Option<String>,
     poll_at: Nanos,
     is_polling: bool,
     failed_polls: u32,
-    /// Since when no step has been answered although some were sent.
+    /// When the current run of failed steps began, or `None` if the last step got a definite outcome.
     failing_since: Option<Nanos>,
     report_at: Nanos,
     in_flight: usize,
-    /// The transfers whose next step is a request to this cluster, by its time.
+    /// The transfers whose next step goes to this cluster, ordered by due time.
     due: BTreeSet<(Nanos, TransferKey)>,
 }
 
-/// One partner of a poll, and the generation of the pair at that time.
+/// One partner cluster named in a poll: its id, the pair's generation when the poll was sent, and the query.
 type Polled = (ClusterId, u64, PartnerPoll);
 
 /// What a request in flight is for.
@@ -231,7 +245,7 @@ enum Purpose {
     Transfer { key: TransferKey, generation: u64 },
 }
 
-/// A coordinator. Any number of them can carry money between the same clusters.
+/// The coordinator's state machine. Any number of coordinators can serve the same clusters concurrently.
 #[derive(Clone, Debug)]
 pub struct Coordinator {
     id: Token,
@@ -244,7 +258,8 @@ pub struct Coordinator {
 }
 
 impl Coordinator {
-    /// A coordinator for so many clusters. `id` is random: no other coordinator has it.
+    /// Creates a coordinator for the given number of clusters. `id` must be unique among coordinators, so
+    /// choose it at random.
     #[must_use]
     pub fn new(clusters: usize, id: u64) -> Self {
         Self {
@@ -258,24 +273,25 @@ impl Coordinator {
         }
     }
 
-    /// The transfers that it knows and has not ended.
+    /// The number of unfinished transfers that this coordinator is tracking.
     #[must_use]
     pub fn open(&self) -> usize {
         self.routes.values().map(|route| route.transfers.len()).sum()
     }
 
-    /// Since when it has known the oldest of them.
+    /// When this coordinator first saw its oldest unfinished transfer.
     #[must_use]
     pub fn oldest(&self) -> Option<Nanos> {
         self.routes.values().flat_map(|route| route.transfers.values()).map(|progress| progress.since).min()
     }
 
-    /// What has happened since the last call.
+    /// Removes and returns the oldest pending event.
     pub fn poll_event(&mut self) -> Option<Event> {
         self.events.pop_front()
     }
 
-    /// The next request that is due. Its answer must follow, or [`Answer::Unanswered`].
+    /// Returns the next request that is due. The caller must report a response for every request, using
+    /// [`Answer::Unanswered`] if none arrives.
     pub fn poll_request(&mut self, now: Nanos) -> Option<Request> {
         let (cluster, purpose, action) = self.next_link(now).or_else(|| {
             (0..self.clusters.len()).map(ClusterId).find_map(|id| {
@@ -386,7 +402,8 @@ impl Coordinator {
         Some((Purpose::Transfer { key, generation: pair.generation }, action))
     }
 
-    /// Puts a transfer into the queue of the cluster that is asked next.
+    /// Queues a transfer's next step: at the receiver for a credit or cancel, and at the sender for a post or
+    /// void.
     fn schedule(&mut self, key @ ([from, to], _): TransferKey, phase: &Phase, at: Nanos) {
         let cluster = if matches!(phase, Phase::Credit | Phase::Cancel { .. }) { to } else { from };
         self.clusters[cluster.0].due.insert((at, key));
@@ -396,7 +413,7 @@ impl Coordinator {
         self.pairs.get(&pair_of(ids)).is_some_and(|pair| pair.generation == generation)
     }
 
-    /// Takes the answer to a request.
+    /// Processes the response to request `number`.
     pub fn handle_answer(&mut self, now: Nanos, number: u64, answer: Answer) {
         let Some((cluster, purpose)) = self.requests.remove(&number) else { return };
         match purpose {
@@ -444,7 +461,8 @@ impl Coordinator {
             if !self.has_own_name(id) {
                 self.events.push_back(Event::SameName { name });
             }
-            // What others have said about the former name no longer holds.
+            // The cluster's name is new or has changed, so views obtained under its old name are invalid.
+            // Poll all clusters again.
             for other in (0..self.clusters.len()).map(ClusterId) {
                 self.forget_views(now, other);
                 self.clusters[other.0].poll_at = now;
@@ -467,7 +485,8 @@ impl Coordinator {
     }
 
     fn report_unknown(&mut self, now: Nanos, id: ClusterId, mut names: Vec<String>) {
-        // A cluster that has not answered yet may have any name.
+        // Report a name as unknown only once every cluster has responded, since a silent one could have that
+        // name.
         let is_possible =
             |name: &String| self.clusters.iter().any(|it| it.name.as_ref().is_none_or(|it| it == name));
         names.retain(|name| !is_possible(name));
@@ -489,7 +508,8 @@ impl Coordinator {
         let view = |ids| self.routes.get(&ids).and_then(|route: &Route| route.view);
         let state = match view(ids).zip(view([second, first])) {
             None => PairState::Unknown,
-            // A cluster that sends money to itself loses both sides together.
+            // A cluster that sends money to itself needs no fence: debit and credit are in the same log and
+            // are lost together.
             Some(_) if first == second => PairState::Unfenced,
             Some(views) => PairState::of(views.into()),
         };
@@ -526,7 +546,7 @@ impl Coordinator {
         if has_new_share || listing.has_more {
             self.clusters[from.0].poll_at = now;
         }
-        // A repair ends its own debits.
+        // Skip debits booked by a repair, which posts or voids them itself.
         for transfer in listing.sent.into_iter().filter(|transfer| !transfer.is_repair) {
             let id = transfer.credit_id;
             route.transfers.entry(id).or_insert_with(|| {
@@ -557,11 +577,12 @@ impl Coordinator {
         let Listed { request, amount, .. } = &progress.transfer;
         let next = match (progress.phase.clone(), outcome) {
             (phase, Outcome::Later(_)) => Err(phase),
-            // The answer on which a post depends may be lost.
+            // The link changed, so the credit that a post depends on may have been lost. Start again from the
+            // credit.
             (_, Outcome::LinkChanged) => Err(Phase::Credit),
             (Phase::Credit, Outcome::Done) => Ok(Phase::Post),
             (Phase::Credit, Outcome::Refused(refusal)) => Ok(Phase::Cancel { refusal }),
-            // The exchange's own refusal is the reason. Without one, that of the web node is.
+            // Prefer the rejection reason that the engine recorded, and fall back to the web node's.
             (Phase::Cancel { refusal }, Outcome::Cancelled(known)) => {
                 Ok(Phase::Void { refusal: known.or(Some(refusal)) })
             }

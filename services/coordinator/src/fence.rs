@@ -1,35 +1,40 @@
-//! Whether transfers between two clusters may run.
+//! Decides whether transfers between two clusters may run. Without this fence, a cluster restored from a
+//! backup could lose one half of a transfer unnoticed.
 //!
-//! Each cluster's link names the last position of the other one on which its own log depends. The engine executes a step only if it names
-//! the link's history and repair. So after a failover or a restore nothing moves until the link has the new history, and a coordinator
-//! gives it that only if the new history contains the old position.
+//! Each cluster stores a *link*: the latest position in the other cluster that its own log depends on. A
+//! position includes a *history* id, which changes with every failover or restore. The engine executes a step
+//! only if it names the link's history and repair number, so transfers pause until the link is updated to the
+//! new history. A coordinator makes that update only if the new history still contains the old position.
+//! Otherwise a repair is needed.
 
 use transit::{Link, Position, Token};
 
 /// What a cluster has last reported about another one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct View {
-    /// Its own position.
+    /// The reporting cluster's own position.
     pub(crate) position: Position,
-    /// `None` without a transit account.
+    /// The reporting cluster's link to its partner, or `None` if it has no transit account for that partner.
     pub(crate) link: Option<Link>,
-    /// The position on which the other one relied when it was asked, and whether it has that.
+    /// The position that the partner depended on at the time of the poll, and whether the reporting cluster's
+    /// log contains it.
     pub(crate) checked: Option<(Position, bool)>,
 }
 
-/// Why transfers between two clusters are stopped. The number is the cluster's place in the pair.
+/// Why transfers between two clusters are stopped. A variant's value is the affected cluster's index in the
+/// pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// It lacks a position on which the other one relies.
+    /// The cluster's log lacks a position that its partner depends on.
     Lost(usize),
-    /// It has no transit account for the other one any more.
+    /// The cluster no longer has a transit account for its partner.
     NoTransitAccount(usize),
-    /// A repair is running, or has not ended in both.
+    /// A repair is running, or has not completed in both clusters.
     Repair,
 }
 
 impl Stop {
-    /// The cause and the remedy, given the names of the pair.
+    /// Explains the cause and the remedy to an operator, using the two clusters' names.
     #[must_use]
     pub fn describe(self, clusters @ [first, second]: &[String; 2]) -> String {
         let cause = match self {
@@ -51,21 +56,23 @@ impl Stop {
     }
 }
 
-/// The state of two clusters.
+/// The fencing state of a pair of clusters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum PairState {
-    /// One of them has not answered.
+    /// A response from at least one cluster is still needed.
     #[default]
     Unknown,
-    /// They have never been linked, and cannot be: one is below rules 6, or has no transit account.
+    /// Transfers run without fencing. The clusters have never been linked and cannot be, because one is below
+    /// rules version 6 or has no transit account.
     Unfenced,
-    /// The link of one side has to get the other one's present history.
+    /// The link stored in cluster `side` must be updated to its partner's current history before transfers
+    /// can run.
     Linking {
         side: usize,
         expected: Link,
         next: Link,
     },
-    /// Transfers run, in these histories.
+    /// Both links are up to date, and transfers run fenced by these histories and this repair number.
     Fenced {
         histories: [Token; 2],
         repair: Token,
@@ -90,7 +97,8 @@ impl PairState {
             let (relied_on, other) = (expected.position, views[1 - side]);
             let seq = match other.checked {
                 _ if relied_on.history == other.position.history => continue,
-                // Transfers from before the link may depend on anything up to now.
+                // This is the first link. Earlier unfenced transfers may depend on any event so far, so
+                // record the partner's current position.
                 _ if relied_on.history == Token(0) => other.position.seq,
                 Some((checked, true)) if checked == relied_on => relied_on.seq,
                 Some((checked, false)) if checked == relied_on => return Self::Stopped(Stop::Lost(1 - side)),
@@ -108,7 +116,7 @@ impl PairState {
         if is_repairing { Self::Stopped(Stop::Repair) } else { state }
     }
 
-    /// Whether transfers are carried.
+    /// Whether transfers may run in this state.
     pub(crate) const fn is_running(self) -> bool {
         matches!(self, Self::Unfenced | Self::Fenced { .. })
     }

@@ -1,4 +1,4 @@
-//! Requests to the web nodes of a cluster: JSON with a token.
+//! Sends JSON requests with a bearer token to a cluster's web nodes, failing over between them.
 
 use crate::configuration::ClusterEntry;
 use http_common::client::{self, ClientLimits};
@@ -7,24 +7,24 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// HTTP requests to one cluster at the same time.
+/// The maximum number of concurrent HTTP requests to one cluster.
 const CONNECTIONS: usize = 32;
 const LIMITS: ClientLimits = ClientLimits {
     connect_timeout: Duration::from_secs(3),
-    // A web node says within 10 seconds that it knows no outcome.
+    // This exceeds the 10 seconds within which a web node itself reports an unknown outcome.
     timeout: Duration::from_secs(15),
-    // A poll has a page of at most 0.5 MB for each other cluster.
+    // A poll response contains a page of at most 0.5 MB per partner cluster.
     max_response_bytes: 64 << 20,
 };
 
-/// An answer.
+/// A web node's HTTP response.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Response {
     /// The HTTP status.
     pub(crate) status: u16,
-    /// Seconds after which the same request may be done.
+    /// The `Retry-After` header, in seconds.
     pub(crate) retry_after: Option<u64>,
-    /// The body; null if it is no JSON.
+    /// The parsed body, or null if it is not JSON.
     pub(crate) body: Value,
 }
 
@@ -39,7 +39,7 @@ pub(crate) struct HttpRequest {
 }
 
 impl Response {
-    /// The status and what the body says of the error.
+    /// Describes an error response by its status and the `code` and `detail` in its body.
     pub(crate) fn problem(&self) -> String {
         let text = |name: &str| self.body[name].as_str().unwrap_or_default();
         format!("a web node answers {} {} {}", self.status, text("code"), text("detail"))
@@ -51,7 +51,7 @@ impl Response {
 pub(crate) struct WebNodes {
     http: client::HttpClient,
     entry: ClusterEntry,
-    /// The one that is asked at present.
+    /// The index of the web node in use, modulo the number of URLs.
     current: AtomicUsize,
     connections: Semaphore,
 }
@@ -70,10 +70,11 @@ impl WebNodes {
         Ok(clusters.into_iter().map(of).collect())
     }
 
-    /// Sends a request. After one without an answer the next web node is asked.
+    /// Sends a request to the current web node. After a transport error, a 502 or a 503, later requests go to
+    /// the next node.
     ///
     /// # Errors
-    /// There is no answer in time. The web node may have received the request all the same.
+    /// No response arrived in time. The web node may still have received the request.
     pub(crate) async fn send(&self, request: &HttpRequest) -> Result<Response, String> {
         let _connection = self.connections.acquire().await.map_err(|error| error.to_string())?;
         let at = self.current.load(Ordering::Acquire);
@@ -84,7 +85,7 @@ impl WebNodes {
         let response =
             self.http.send(request.method, &format!("{base}{}", request.path), &headers, body).await;
         if response.as_ref().map_or(true, |response| matches!(response.status, 502 | 503)) {
-            // Only the first of several requests that fail together moves on.
+            // Use compare-and-swap, so that several concurrent failures advance by only one node.
             let _ = self.current.compare_exchange(at, at + 1, Ordering::AcqRel, Ordering::Acquire);
         }
         let response = response.map_err(|error| format!("{base}: {error}"))?;

@@ -1,4 +1,5 @@
-//! The process: asks the web nodes what the core says, until it is told to stop. It keeps nothing, so it can end at any moment.
+//! The coordinator's main loop, which sends the state machine's requests to the web nodes and feeds back the
+//! responses. It persists nothing, so the process can be killed at any time.
 
 use crate::configuration::Configuration;
 use crate::core::{Answer, Coordinator, Event, Request};
@@ -12,29 +13,29 @@ use tokio::sync::mpsc;
 use transit::{Outcome, StepResult};
 use wire::Nanos;
 
-/// The process looks this often whether it is to stop.
+/// How often the main loop checks for a shutdown request.
 const STOP_INTERVAL: Nanos = Nanos::from_millis(100);
-/// A cluster that does not answer is logged once in this time.
+/// The minimum interval between warnings about one unresponsive cluster.
 const LOG_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// Transfers that take longer are logged, once in this time.
+/// The age at which an unfinished transfer triggers a warning, and the interval between such warnings.
 const LATE: Nanos = Nanos(60 * Nanos::SECOND.0);
 
-/// A runtime on this thread.
+/// Creates a single-threaded Tokio runtime.
 pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start a runtime")
 }
 
-/// Carries money until the process is told to stop.
+/// Coordinates transfers until shutdown is requested.
 ///
 /// # Errors
-/// The process has no threads or certificates.
+/// The runtime cannot be started, or the host's certificates cannot be read.
 pub fn run(configuration: Configuration, shutdown: &Shutdown) -> anyhow::Result<()> {
     let clusters: Vec<_> = WebNodes::of(configuration.clusters)?.into_iter().map(Arc::new).collect();
     runtime()?.block_on(carry(&clusters, shutdown));
     Ok(())
 }
 
-/// A number that no other process has.
+/// A random number seeded by the operating system, for ids that must be unique across processes.
 pub(crate) fn random() -> u64 {
     use rand::{RngCore, SeedableRng};
     rand::rngs::SmallRng::from_os_rng().next_u64()
@@ -54,7 +55,7 @@ async fn carry(clusters: &[Arc<WebNodes>], shutdown: &Shutdown) {
             tokio::spawn(async move {
                 let actions: Vec<_> = requests.iter().map(|request| &request.action).collect();
                 let answers = web_node::ask_all(&web_nodes, &actions).await;
-                // Without a receiver the process ends.
+                // Sending fails only if the process is shutting down.
                 requests.into_iter().zip(answers).for_each(|answered| _ = sender.send(answered));
             });
         }
@@ -78,7 +79,8 @@ async fn carry(clusters: &[Arc<WebNodes>], shutdown: &Shutdown) {
         let mut next = received;
         while let Some((Request { number, cluster, .. }, answer)) = next {
             let now = clock.now();
-            // Several coordinators can send the same request, so one is often in progress.
+            // Do not log `requestInProgress`. It is routine, because several coordinators may send the same
+            // request.
             if let Answer::Unanswered { problem, .. }
             | Answer::Step(StepResult { outcome: Outcome::Later(problem), .. }) = &answer
                 && !problem.contains("requestInProgress")

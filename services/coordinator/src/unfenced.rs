@@ -1,4 +1,5 @@
-//! Steps between clusters that are not linked, with the endpoints that web nodes of all releases have (docs/reference/wallet.md).
+//! Executes steps between clusters that are not linked, using only endpoints that every release's web nodes
+//! provide (docs/reference/wallet.md). These steps are idempotent, but are not fenced against lost history.
 
 use crate::http::{HttpRequest, Response};
 use serde_json::{Value, json};
@@ -8,7 +9,7 @@ use transit::{
 };
 use wire::{AccountName, ClOrdId, CurrencyCode, ParticipantId};
 
-/// The request for a step. `None` for one that needs a link.
+/// Builds the HTTP request for a step, or returns `None` if the step requires linked clusters.
 pub(crate) fn request(instruction: &Instruction) -> Option<HttpRequest> {
     let request = |method, path, body| Some(HttpRequest { method, path, body });
     // The ids of credits are hexadecimal digits, so they need no escaping in a path.
@@ -33,7 +34,8 @@ pub(crate) fn request(instruction: &Instruction) -> Option<HttpRequest> {
     }
 }
 
-/// The step as a request of a bulk, if it is one of the two that every transfer needs.
+/// Encodes a step as an entry of a bulk request. Only credits and posts, which every successful transfer
+/// needs, are batched.
 pub(crate) fn bulk_entry(instruction: &Instruction) -> Option<Value> {
     match &instruction.step {
         Step::Credit { .. } => Some(json!({ "transfer": request(instruction)?.body })),
@@ -42,14 +44,15 @@ pub(crate) fn bulk_entry(instruction: &Instruction) -> Option<Value> {
     }
 }
 
-/// The request for several of these.
+/// Combines entries from `bulk_entry` into one HTTP request.
 pub(crate) fn bulk_request(entries: Vec<Value>) -> HttpRequest {
     let body = Value::from_iter([("requests", Value::Array(entries))]);
     HttpRequest { method: "POST", path: "/v1/wallet/bulk".to_owned(), body }
 }
 
-/// The responses that the requests of a bulk would have had alone. `None` if they must be sent alone: web nodes of earlier releases
-/// take no bulks, and a key with a low rate only small ones.
+/// Splits a bulk response into one response per request. Returns `None` if the requests must be resent
+/// individually: older web nodes have no bulk endpoint, and an API key with a low rate limit may send only
+/// small batches.
 pub(crate) fn split_bulk(mut response: Response, requests: usize) -> Option<Vec<Response>> {
     if matches!(response.status, 401 | 429 | 500..) {
         return Some(vec![response; requests]);
@@ -64,11 +67,12 @@ pub(crate) fn split_bulk(mut response: Response, requests: usize) -> Option<Vec<
     (response.status == 200 && responses.len() == requests).then_some(responses)
 }
 
-/// The `code` of credits with which the money of a moved account arrives (docs/internals/ledger.md, section 7).
+/// The transfer `code` of credits that forward money for an account that has moved between clusters
+/// (docs/internals/ledger.md, section 7).
 const FORWARDED_CODE: u16 = 1;
 
-/// The codes of refusals that concern the credit itself, so that trying again does not help. After any other one the same request is
-/// sent again: the exchange is busy, behind or stopped, or an operator must fix something.
+/// The error codes that reject the credit itself, so retrying is pointless. Any other error is retried: the
+/// cluster is busy, lagging or stopped, or needs an operator.
 const REFUSALS: [&str; 14] = [
     "accountStatus",
     "insufficientFunds",
@@ -86,7 +90,7 @@ const REFUSALS: [&str; 14] = [
     "transitAccount",
 ];
 
-/// What a response means. `None` if it settles nothing.
+/// Maps a response to the step's outcome. Returns `None` if it is inconclusive and the step must be retried.
 pub(crate) fn outcome(instruction: &Instruction, response: &Response) -> Option<Outcome> {
     let Response { status, body, .. } = response;
     let code = body["code"].as_str().unwrap_or_default();
@@ -106,10 +110,11 @@ fn amount(value: &Value) -> Option<Amount> {
     Amount::try_from(value["amount"].as_str()?.to_owned()).ok()
 }
 
-/// The answer to a cancel: the request as it stands.
+/// Interprets the response to a cancel, which describes the request that consumed the credit's id.
 fn cancelled(via: AccountName, credit_id: ClOrdId, body: &Value) -> Option<Outcome> {
     match body["status"].as_str()? {
-        // An id that was unused until then has no reason of its own.
+        // `holdFinished` means that the cancel itself consumed the id, so there is no earlier rejection to
+        // report.
         "refused" => Some(Outcome::Cancelled(
             body["refusal"].as_str().filter(|code| *code != "holdFinished").map(str::to_owned),
         )),
@@ -131,12 +136,13 @@ fn cancelled(via: AccountName, credit_id: ClOrdId, body: &Value) -> Option<Outco
     }
 }
 
-/// Where the one list of a web node of an earlier release begins that answers a poll.
+/// The lowest cursor among a poll's partners. Older web nodes have a single list for all partner clusters,
+/// which must be read from there.
 fn first_listed(poll: &Poll) -> Option<u64> {
     poll.partners.iter().filter_map(|partner| partner.after).min()
 }
 
-/// The request that stands for a poll of such a web node.
+/// Builds the request that replaces a poll on older web nodes, which lack the poll endpoint.
 pub(crate) fn list_request(poll: &Poll) -> HttpRequest {
     let (after, limit) = first_listed(poll).map_or((0, 1), |after| (after, PAGE_LEN));
     HttpRequest {
@@ -146,7 +152,7 @@ pub(crate) fn list_request(poll: &Poll) -> HttpRequest {
     }
 }
 
-/// Those web nodes write a backslash before quotes and backslashes.
+/// Removes the backslashes with which older web nodes escape quotes and backslashes.
 fn unescaped(value: &Value) -> Option<Vec<u8>> {
     let mut bytes = value.as_str()?.bytes();
     Some(
@@ -170,7 +176,7 @@ fn listed(sent: &Value) -> Option<Listed> {
     Some(Listed { credit_id, seq: sent["seq"].as_u64()?, amount: request.amount, request, is_repair: false })
 }
 
-/// The answer to that request.
+/// Converts an older web node's response to `list_request` into the listing that a poll would have returned.
 pub(crate) fn listing(poll: &Poll, body: &Value) -> Option<Listing> {
     let page = body["sent"].as_array()?;
     let last = page.iter().filter_map(|sent| sent["seq"].as_u64()).max().unwrap_or(0);

@@ -1,4 +1,6 @@
-//! The requests of coordinators and repairs as those of a web node (docs/reference/wallet.md), and what its responses mean.
+//! Translates the actions of coordinators and repairs into web node requests (docs/reference/wallet.md), and
+//! interprets the responses. Steps are batched where possible. An inconclusive response is always reported as
+//! unanswered, so that the step is retried.
 
 use crate::core::{Action, Answer, Request};
 use crate::http::{HttpRequest, Response, WebNodes};
@@ -10,7 +12,7 @@ use std::collections::BTreeMap;
 use transit::{Instruction, Listing, MAX_STEPS, Poll, Step, StepResult, StepResults};
 use wire::Nanos;
 
-/// Groups the requests that can be sent as one. No group is empty.
+/// Groups requests into non-empty batches that can each be sent as one HTTP request.
 pub(crate) fn batches(requests: impl Iterator<Item = Request>) -> Vec<Vec<Request>> {
     let (mut batches, mut open) = (Vec::new(), BTreeMap::<_, Vec<Request>>::new());
     for request in requests {
@@ -32,7 +34,7 @@ pub(crate) fn batches(requests: impl Iterator<Item = Request>) -> Vec<Vec<Reques
     batches
 }
 
-/// Sends one of those groups, and returns an answer for each of its actions.
+/// Sends one batch formed by `batches` and returns a response for each action, in order.
 pub(crate) async fn ask_all(web_nodes: &WebNodes, actions: &[&Action]) -> Vec<Answer> {
     let instructions = actions.iter().filter_map(|action| match action {
         Action::Step(instruction) | Action::Unfenced(instruction) => Some(instruction),
@@ -105,7 +107,7 @@ fn read<T: serde::de::DeserializeOwned>(response: Response) -> Result<T, Answer>
 async fn send_poll(web_nodes: &WebNodes, poll: &Poll) -> Result<Answer, Answer> {
     let response = send(web_nodes, &post("/v1/wallet/links/poll", poll)).await?;
     let listing = if response.status == 404 {
-        // A web node of an earlier release.
+        // Web nodes of earlier releases have no poll endpoint, so fall back to their list of sent transfers.
         let response = send(web_nodes, &unfenced::list_request(poll)).await?;
         unfenced::listing(poll, &response.body).ok_or_else(|| unanswered(&response))?
     } else {
@@ -122,7 +124,8 @@ async fn send_poll(web_nodes: &WebNodes, poll: &Poll) -> Result<Answer, Answer> 
     Ok(Answer::Listing(listing))
 }
 
-/// A transfer that cannot be read is counted and left out.
+/// Parses a poll response. A transfer that fails to parse is counted as unreadable and skipped, so that it
+/// does not block the others.
 fn read_listing(mut response: Response) -> Result<Listing, Answer> {
     let partners = response.body.get_mut("partners").and_then(Value::as_array_mut).into_iter().flatten();
     let take =
@@ -137,7 +140,8 @@ fn read_listing(mut response: Response) -> Result<Listing, Answer> {
     Ok(listing)
 }
 
-/// `None` if they must be sent alone: a key with a low rate may send only few at once.
+/// Sends fenced steps in one request. Returns `None` if they must be resent individually, as when the batch
+/// is too large for the API key's rate limit.
 async fn send_steps(web_nodes: &WebNodes, steps: &[&Instruction]) -> Result<Option<Vec<Answer>>, Answer> {
     let response = send(web_nodes, &post("/v1/wallet/links/steps", &json!({ "steps": steps }))).await?;
     if steps.len() > 1 && matches!(response.status, 413 | 422) {

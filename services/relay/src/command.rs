@@ -1,4 +1,4 @@
-//! The commands of the other site: `lockstep relay ...`, and the same in the relay's binary.
+//! The secondary site's commands, available as `lockstep relay ...` and in the relay's own binary.
 
 use crate::receiver;
 use crate::takeover::{CopyExtent, receiving_loggers};
@@ -33,7 +33,8 @@ pub enum SiteCommand {
         #[arg(long)]
         with_parent: bool,
     },
-    /// At the other site, when the first one has failed: reports what is lost, and gives the copy to this site's loggers.
+    /// At the other site, when the first one has failed: reports what is lost, and gives the copy to this
+    /// site's loggers.
     Takeover {
         /// The directory of the copy.
         #[arg(long, value_name = "DIR")]

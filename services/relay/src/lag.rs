@@ -1,4 +1,4 @@
-//! How far the copy is behind, in messages and in time.
+//! Measures the secondary site's replication lag, in messages and in time.
 
 use crate::protocol::Stream;
 use hdrhistogram::Histogram;
@@ -6,10 +6,10 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use wire::Nanos;
 
-/// Longer delays are recorded as this one.
+/// The upper bound of the delay histogram. Longer delays are clamped to it.
 const MAX_DELAY: Nanos = Nanos(3_600 * Nanos::SECOND.0);
 
-/// The state of a stream's copy.
+/// The replication status of one stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Lag {
     /// Whether the receiving site is connected.
@@ -18,7 +18,8 @@ pub(crate) struct Lag {
     pub known: u64,
     /// The last message that the receiving site has on its disk.
     pub held: u64,
-    /// The latest time from a message's stamp to the acknowledgement that it is on the receiving site's disk.
+    /// The most recent replication delay: the time from sequencing a message until the secondary acknowledged
+    /// it as synced.
     pub delay: Nanos,
 }
 
@@ -48,7 +49,7 @@ impl LagMonitor {
         self.state().lag
     }
 
-    /// Records a new connection, and what the receiving site has.
+    /// Records a new connection. `held` is the last message that the secondary already has.
     pub(crate) fn connected(&self, held: u64) {
         let mut state = self.state();
         state.sent.clear();
@@ -65,7 +66,7 @@ impl LagMonitor {
         state.lag.known = state.lag.known.max(known);
     }
 
-    /// Records a batch that was sent, by its last message.
+    /// Records a sent batch, given the number and timestamp of its last message.
     pub(crate) fn sent(&self, last: u64, stamp: Nanos) {
         self.state().sent.push_back((last, stamp));
     }

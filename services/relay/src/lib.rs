@@ -1,20 +1,19 @@
-//! Replicates the exchange to another site: every committed frame and every event, over TCP with TLS.
+//! Asynchronously replicates every committed frame and event to a secondary site, over TLS.
 //!
 //! ```text
 //!   primary site                                   secondary site
 //!   loggers ── LocalLoggers ── sender ═══ TLS ═══ receiver ── log/ and events/, as a logger keeps them
 //! ```
 //!
-//! [`sender`] runs as a node of the cluster, [`receiver`] at the secondary site. Each stream has its own
-//! connection, and continues behind what the secondary site has on its disk. [`takeover`] starts a cluster
-//! there from the copy. `docs/guides/second-site.md` is the operator's page.
+//! [`sender`] runs as a node of the primary cluster, and [`receiver`] runs at the secondary site. Frames and
+//! events each have their own connection, which resumes after the last message on the secondary's disk.
+//! [`takeover`] starts a cluster from that copy. `docs/guides/second-site.md` is the operator's guide.
 //!
 //! # Invariants
 //!
-//! - No node of the exchange waits for the relay. The last committed messages can therefore be missing in the
-//!   copy.
-//! - What is acknowledged is on the secondary site's disk.
-//! - A takeover says exactly what is lost before anything is given up.
+//! - No node waits for the relay, so the copy can lack the most recently committed messages.
+//! - The secondary acknowledges a message only after syncing it to disk.
+//! - A takeover reports what will be lost before it changes anything.
 
 #![forbid(unsafe_code)]
 

@@ -13,11 +13,10 @@ use wire::{Event, Frame, MAX_MESSAGE_LEN, Nanos, Outbound, Position};
 
 /// How long a connection to a logger may take.
 const CONNECT: Duration = Duration::from_millis(300);
-/// The interval of empty batches, which show that this site is alive, and of attempts to reach another
-/// logger.
+/// The interval between heartbeats (empty batches), and the delay before trying the next logger.
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Consecutive whole messages of a stream. An empty batch only shows that this site is alive.
+/// Consecutive whole messages of one stream. An empty batch is a heartbeat.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     pub(crate) bytes: Vec<u8>,
@@ -66,10 +65,10 @@ pub(crate) struct LocalLoggers {
 }
 
 impl LocalLoggers {
-    /// Reads everything behind the copy's last message, until the receiver is closed.
+    /// Sends every message after `held`, the end of the secondary's copy, to `out` until that channel closes.
     ///
     /// # Errors
-    /// The copy is not part of the history here, or no logger has the next message any more.
+    /// The copy has diverged from this site's history, or no logger still has the next message.
     pub(crate) fn read(&self, stream: Stream, held: CopyPosition, out: &Sender<Batch>) -> anyhow::Result<()> {
         match stream {
             Stream::Frames => self.read_frames(held.position, out),
@@ -99,7 +98,7 @@ impl LocalLoggers {
         Ok(())
     }
 
-    /// Reads from one logger, as long as it answers. Returns when the receiver is closed.
+    /// Forwards committed frames from one logger until it fails. Returns `Ok` when `out` is closed.
     fn read_log(&self, logger: Peer, last: &mut Position, out: &Sender<Batch>) -> Result<(), ClientError> {
         let mut client = HistoryClient::connect(logger, CONNECT)?;
         loop {

@@ -1,5 +1,5 @@
-//! The protocol between both sites: the sender's hello, the position of the copy, then batches one way and
-//! acknowledgements the other.
+//! The replication protocol between the two sites. The sender opens with a hello, and the receiver replies
+//! with the position where its copy ends. The sender then streams batches, which the receiver acknowledges.
 
 use anyhow::Context;
 use cluster::control::{decode_within, encode_within};
@@ -16,7 +16,7 @@ pub(crate) const VERSION: u16 = 1;
 const MAX_LEN: usize = 4_096;
 /// The longest batch in bytes.
 pub(crate) const MAX_BATCH_LEN: usize = 1 << 20;
-/// A side that sends nothing for so long counts as disconnected.
+/// A peer that is silent for this long is treated as disconnected.
 pub(crate) const PEER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A replicated stream.
@@ -29,7 +29,7 @@ pub(crate) enum Stream {
 }
 
 impl Stream {
-    /// The stream as a journal knows it.
+    /// The corresponding stream type of the `journal` crate.
     pub(crate) const fn journal_stream(self) -> journal::Stream {
         match self {
             Self::Frames => journal::Stream::Frames,
@@ -56,7 +56,7 @@ impl fmt::Display for Stream {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Hello {
     pub(crate) version: u16,
-    /// By [`wire::cluster_id`].
+    /// The cluster's id, from [`wire::cluster_id`].
     pub(crate) cluster: u64,
     pub(crate) stream: Stream,
 }
@@ -64,7 +64,7 @@ pub(crate) struct Hello {
 /// The receiver's reply.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum HelloReply {
-    /// Continue behind this message.
+    /// Accepted: resume sending after this message.
     Continue(CopyPosition),
     /// Refused, with the reason.
     Refused(String),
@@ -73,9 +73,9 @@ pub(crate) enum HelloReply {
 /// The last message of a stream that the copy has on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CopyPosition {
-    /// Its number; 0 if there is none.
+    /// The frame or event number, or 0 if the copy is empty.
     pub(crate) number: u64,
-    /// The position of a frame, or of an event's cause.
+    /// The frame's position, or for an event, the position of its originating command.
     pub(crate) position: Position,
 }
 
@@ -83,7 +83,7 @@ pub(crate) struct CopyPosition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub(crate) struct BatchHeader {
-    /// The length of the whole messages that follow.
+    /// The total length in bytes of the messages that follow.
     pub(crate) length: u32,
     /// The last committed message of the sending site.
     pub(crate) known: u64,

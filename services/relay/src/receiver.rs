@@ -1,4 +1,5 @@
-//! The receiving site: stores both streams as a logger does, and acknowledges what is on the disk.
+//! The secondary site's receiver. It stores frames and events in a logger's on-disk format, and acknowledges
+//! them once they are synced.
 
 use crate::protocol::{
     BatchHeader, CopyPosition, Hello, HelloReply, MAX_BATCH_LEN, PEER_TIMEOUT, Stream, VERSION,
@@ -23,7 +24,7 @@ use tokio_rustls::TlsAcceptor;
 use wire::{Event, Nanos, Position, prelude};
 use zerocopy::FromBytes;
 
-/// Batches that wait for the disk.
+/// The maximum number of received batches queued for the disk.
 const QUEUED_BATCHES: usize = 16;
 /// The interval at which the process checks whether to stop, and whether the copy's directory still exists.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -49,9 +50,9 @@ pub struct Settings {
 /// The last known state of the sending site.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SenderState {
-    /// Its last committed frame.
+    /// The primary's last committed frame.
     pub committed: u64,
-    /// Its clock at that time.
+    /// The primary's clock when it reported `committed`.
     pub at: Nanos,
 }
 
@@ -71,7 +72,7 @@ impl SenderState {
         }
     }
 
-    /// Synced before it is renamed, so that a power cut leaves either this version or the previous one.
+    /// Saves the state atomically, so that a power cut leaves either this version or the previous one.
     fn save(self, data: &Path) -> anyhow::Result<()> {
         let (path, temporary) = (data.join(STATE_FILE), data.join("home.new"));
         let write = || {
@@ -112,7 +113,8 @@ pub fn run(settings: &Settings, shutdown: &Shutdown) -> anyhow::Result<()> {
     let open = |stream: Stream| -> anyhow::Result<Mutex<Journal>> {
         let dir = settings.data.join(stream.directory());
         std::fs::create_dir_all(&dir).with_context(|| format!("cannot create {}", dir.display()))?;
-        // Everything that was acknowledged is synced. What a power cut destroyed behind that is sent again.
+        // Always tolerate a torn tail, as after a power cut. Everything acknowledged was synced, and the
+        // primary resends the rest.
         let options = Options {
             cluster,
             stream: stream.journal_stream(),
@@ -121,7 +123,8 @@ pub fn run(settings: &Settings, shutdown: &Shutdown) -> anyhow::Result<()> {
             power_cut: true,
         };
         let (journal, opened) = Journal::open(&dir, &options, &mut |_| {})?;
-        // Only synced messages were acknowledged, so the sending site continues behind what is here.
+        // An earlier failed sync is harmless here: unsynced messages were never acknowledged, and the primary
+        // resumes from wherever the copy ends.
         journal.syncer().forget_failed_sync()?;
         tracing::info!(%stream, held = opened.next - 1, directory = %dir.display(), "the copy is open");
         Ok(Mutex::new(journal))
@@ -142,12 +145,14 @@ pub fn run(settings: &Settings, shutdown: &Shutdown) -> anyhow::Result<()> {
         tracing::info!(address = %settings.listen, cluster = settings.cluster, "waiting for the other site");
         let mut refused = 0_u64;
         while !shutdown.requested() {
-            // After a failed sync only a new process can find out what is on the disk.
+            // Exit on a disk failure. After a failed sync, only a restart can establish what is really on
+            // disk.
             disks.iter().try_for_each(Syncer::check_directory)?;
             let Ok(accepted) = timeout(POLL_INTERVAL, listener.accept()).await else { continue };
             let (stream, peer) = match accepted {
                 Ok(accepted) => accepted,
-                // Probably file descriptors have run out. The sending site connects again.
+                // The process has probably run out of file descriptors. Keep listening; the primary will
+                // reconnect.
                 Err(error) => {
                     refused += 1;
                     if refused.is_power_of_two() {
@@ -203,7 +208,8 @@ async fn serve_connection(
         tokio::task::spawn_blocking(move || write(&copy, stream, next, &acknowledge))
     };
     let received = async {
-        // The thread gets the journal when the previous connection has ended.
+        // Wait for the writer thread to report where the copy ends. It first has to acquire the journal from
+        // the previous connection.
         let held = acknowledgements.recv().await.context("the copy is out of use")?;
         tracing::info!(%stream, held = held.number, "taking in");
         send_message(&mut to, &HelloReply::Continue(held)).await?;
@@ -219,7 +225,8 @@ async fn serve_connection(
         }
     };
     let received = received.await;
-    // An error of the thread is more important: without the disk nothing is stored.
+    // Stop the writer thread. Its error takes precedence, because a disk failure matters more than a lost
+    // connection.
     drop(acknowledgements);
     writing.await?.and(received)
 }
@@ -257,7 +264,7 @@ fn write(
         return Ok(());
     }
     while let Some((mut head, mut bytes)) = batches.blocking_recv() {
-        // Batches that have arrived meanwhile share one sync.
+        // Group commit: append every queued batch, then sync once.
         loop {
             append(&mut journal, &bytes)?;
             match batches.try_recv() {

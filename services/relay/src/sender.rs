@@ -27,7 +27,8 @@ use zerocopy::IntoBytes;
 
 /// The pause before the next connection attempt.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
-/// Batches that wait to be sent. A slow connection only blocks its own reader.
+/// The maximum number of batches queued for sending. A slow connection blocks only the thread that reads its
+/// stream.
 const QUEUED_BATCHES: usize = 16;
 /// The interval at which delays are logged.
 const LOG_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
@@ -37,7 +38,7 @@ const LOG_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
 pub struct Destination {
     /// Host and port.
     pub to: String,
-    /// The name in its certificate.
+    /// The server name expected in the secondary's certificate.
     pub name: String,
     /// This site's certificate and key.
     pub tls: TlsFiles,
@@ -123,7 +124,7 @@ struct Target {
     clock: Clock,
 }
 
-/// Sends one stream, over one connection after another.
+/// Replicates one stream, reconnecting whenever the connection fails.
 async fn send_stream(
     target: &Target,
     stream: Stream,
@@ -138,7 +139,7 @@ async fn send_stream(
             Ok(never) => return Ok(never),
             Err(ConnectionEnd::LocalFailure(error)) => return Err(error),
             Err(ConnectionEnd::RemoteFailure(error)) => {
-                // Once for each reason, not at every attempt.
+                // Log only when the reason changes, to avoid a warning for every retry.
                 let reason = format!("{error:#}");
                 if reason != logged {
                     tracing::warn!(%stream, to = target.to, held = monitor.lag().held, "the other site cannot be reached, retrying: {reason}");
@@ -152,7 +153,7 @@ async fn send_stream(
 
 /// Why a connection has ended.
 enum ConnectionEnd {
-    /// The copy does not match the history here. Retrying does not help.
+    /// The secondary's copy cannot be continued from this site's history, so retrying is pointless.
     LocalFailure(anyhow::Error),
     /// The connection or the receiving site failed.
     RemoteFailure(anyhow::Error),
@@ -194,7 +195,7 @@ async fn run_connection(
         sent = send(to, next, monitor, target.clock) => sent.map_err(ConnectionEnd::RemoteFailure)?,
         acknowledged = receive_acknowledgements(from, monitor, target.clock) => acknowledged.map_err(ConnectionEnd::RemoteFailure)?,
     }
-    // The reader has stopped; its result is the reason.
+    // `send` returns `Ok` only when the reader thread has exited, so report that thread's result.
     match reading.await {
         Ok(read) => read.map_err(ConnectionEnd::LocalFailure),
         Err(error) => Err(ConnectionEnd::LocalFailure(error.into())),
@@ -225,7 +226,7 @@ async fn send(
     Ok(())
 }
 
-/// Receives acknowledgements.
+/// Passes the secondary's acknowledgements to `monitor` until the connection fails or times out.
 async fn receive_acknowledgements(
     mut from: impl AsyncRead + Unpin,
     monitor: &LagMonitor,

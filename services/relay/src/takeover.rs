@@ -1,4 +1,5 @@
-//! What a takeover with the copy would lose, and which loggers get it. The takeover itself is a restore.
+//! Prepares a failover to the secondary site: reports what would be lost, and selects the loggers that
+//! receive the copy. The `restore` crate then installs it.
 
 use crate::protocol::Stream;
 use crate::receiver::SenderState;
@@ -11,7 +12,7 @@ use std::path::Path;
 use wire::calendar::Date;
 use wire::{Frame, Nanos, Position};
 
-/// What a copy contains, after a check of every record, and what is known to be missing.
+/// The verified extent of the secondary's copy, and what is known to be missing from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CopyExtent {
     /// The last frame.
@@ -53,7 +54,8 @@ impl CopyExtent {
         };
         let (last, events) = (look(Stream::Frames)?, look(Stream::Events)?);
         anyhow::ensure!(last != Position::GENESIS, "{} holds no frame", data.display());
-        // Only the report of what is missing depends on it.
+        // The primary's saved state is needed only for the loss report, so an unreadable file must not block
+        // the takeover.
         let sender = SenderState::read(data).unwrap_or_else(|error| {
             tracing::warn!("{error:#}: the position of the first site is unknown");
             None
@@ -103,7 +105,7 @@ impl fmt::Display for UtcTime {
     }
 }
 
-/// The loggers of this site that get a log on this host: the named one, or all.
+/// Selects the loggers that receive the copy: the one named by `only`, or all of them.
 ///
 /// # Errors
 /// The configuration has no such logger.

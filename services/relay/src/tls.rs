@@ -1,4 +1,4 @@
-//! The certificates with which both sites identify each other. One authority of the operator signs both.
+//! Mutual TLS between the two sites. The operator's certificate authority signs both sites' certificates.
 
 use clap::Args;
 use node::configuration::Tls;

@@ -1,6 +1,6 @@
-//! A file with all messages of a feed, for requests that the memory ring cannot serve. It has the usual
-//! format of ITCH files, each message behind its length, so other tools can read it. Its beginning can be
-//! [removed](market::archived) after a while.
+//! The on-disk copy of a feed, which serves retransmissions too old for the in-memory ring. It uses the
+//! standard ITCH file format of length-prefixed messages, so other tools can read it. Retention can
+//! [remove](market::archived) the oldest messages.
 
 use crate::blocks::{Blocks, LENGTH, messages};
 use crate::checksums::Checksums;
@@ -15,10 +15,10 @@ use wire::Nanos;
 
 /// The offset of every `INDEX_INTERVAL`th message is kept in memory, at 8 bytes each.
 const INDEX_INTERVAL: u64 = 512;
-/// The time between two marks of the file.
+/// The minimum event time between two entries of `marks`, the time index used for retention.
 const MARK_INTERVAL: Nanos = Nanos(3_600 * Nanos::SECOND.0);
 
-/// The file, with an index of its messages.
+/// A feed's message file, with a sparse index from message numbers to offsets.
 #[derive(Debug)]
 pub(crate) struct MessageArchive {
     path: PathBuf,
@@ -28,15 +28,16 @@ pub(crate) struct MessageArchive {
     index: Vec<u64>,
     /// The number of the next message.
     next: u64,
-    /// The first message that the file has, and its offset. Earlier ones are in the files of the publisher whose checkpoint this one
-    /// began with.
+    /// The number and offset of the first message in this file. A publisher that started from another
+    /// publisher's checkpoint does not have the earlier ones.
     first: (u64, u64),
     session: [u8; SESSION_LEN],
-    /// The time of an event, and an offset before which all messages belong to earlier ones; about one an hour.
+    /// The time index for retention, with about one entry per hour. No message before an entry's offset is
+    /// newer than the entry's time.
     marks: VecDeque<(Nanos, u64)>,
 }
 
-/// How far the file of a feed is written.
+/// The feed file's write position and indexes, as saved in a checkpoint.
 #[derive(Clone, Debug)]
 pub(crate) struct ArchiveProgress {
     length: u64,
@@ -49,10 +50,10 @@ pub(crate) struct ArchiveProgress {
 persist!(ArchiveProgress { length, next, first, index, marks });
 
 impl MessageArchive {
-    /// Opens the file before message 1.
+    /// Opens the file, positioned to append message 1.
     ///
     /// # Errors
-    /// It cannot be opened.
+    /// The file cannot be opened.
     pub(crate) fn open(path: &Path, session: Session) -> io::Result<Self> {
         let file = DerivedFile::open(path, 0)?;
         Ok(Self {
@@ -67,7 +68,7 @@ impl MessageArchive {
         })
     }
 
-    /// How far the file is written.
+    /// Returns the write position and indexes for a checkpoint.
     #[must_use]
     pub(crate) fn progress(&self) -> ArchiveProgress {
         ArchiveProgress {
@@ -79,7 +80,8 @@ impl MessageArchive {
         }
     }
 
-    /// Continues behind these messages. If the file does not have them all, none of them can be read.
+    /// Resumes appending from a checkpoint. If the file is shorter than the checkpoint expects, all earlier
+    /// messages are treated as unavailable.
     ///
     /// # Errors
     /// The file cannot be opened or extended.
@@ -102,13 +104,13 @@ impl MessageArchive {
         Ok(())
     }
 
-    /// The present session.
+    /// The name of the current MoldUDP64 session.
     #[must_use]
     pub(crate) fn session(&self) -> [u8; SESSION_LEN] {
         self.session
     }
 
-    /// Appends messages. From now on all messages belong to their session.
+    /// Appends messages. From now on, the whole file is served under `session`, including earlier messages.
     ///
     /// # Errors
     /// The file cannot be read or written.
@@ -128,18 +130,19 @@ impl MessageArchive {
         Ok(())
     }
 
-    /// All messages so far belong to events up to this time.
+    /// Records, for retention, that no message appended so far is newer than `at`.
     pub(crate) fn mark(&mut self, at: Nanos) {
         if self.marks.back().is_none_or(|(last, _)| at.since(*last) >= MARK_INTERVAL) {
-            // Reading begins at an entry of the index.
+            // Use an indexed offset, because reads start from one and retention must not cut into the range
+            // they need.
             self.marks.push_back((at, self.index.last().copied().unwrap_or(0)));
         }
     }
 
-    /// The offset up to which all messages are older than this.
+    /// Returns an offset before which every message is older than `time`, if one is known.
     pub(crate) fn offset_before(&mut self, time: Nanos) -> Option<u64> {
         let older = self.marks.partition_point(|(at, _)| *at < time);
-        // The last of them stands for all others.
+        // Keep only the newest expired mark, which supersedes the earlier ones.
         self.marks.drain(..older.saturating_sub(1));
         self.marks.front().filter(|_| older > 0).map(|(_, offset)| *offset)
     }
@@ -150,10 +153,11 @@ impl MessageArchive {
         self.next
     }
 
-    /// Reads `count` messages from a number on, or as many as there are; none if they were removed or are damaged.
+    /// Reads up to `count` messages starting at number `first`. Returns no messages if the range was removed
+    /// or is corrupt.
     ///
     /// # Errors
-    /// The numbers are too high for this machine.
+    /// A number does not fit in `usize`.
     pub(crate) fn read(&self, first: u64, count: u64) -> io::Result<Blocks> {
         let mut found = Blocks::default();
         let Some(before) = first.checked_sub(1).filter(|_| (self.first.0..self.next).contains(&first)) else {

@@ -1,9 +1,9 @@
-//! Message blocks, each behind its length: the framing of MoldUDP64 packets and of ITCH files.
+//! Length-prefixed message blocks, the framing used by MoldUDP64 packets and ITCH files.
 
-/// The bytes before each message.
+/// The size in bytes of each message's big-endian length prefix.
 pub const LENGTH: usize = 2;
 
-/// Messages that were produced and not yet sent.
+/// A buffer of length-prefixed messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Blocks {
     bytes: Vec<u8>,
@@ -19,7 +19,7 @@ impl Blocks {
         self.push_with(|to| to.extend_from_slice(message));
     }
 
-    /// Appends the message that `write` appends.
+    /// Appends a message that `write` encodes directly into the buffer, and fills in its length prefix.
     pub(crate) fn push_with(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
         let begin = self.bytes.len();
         self.bytes.extend_from_slice(&[0; LENGTH]);

@@ -1,5 +1,7 @@
-//! The calls that are running: why, and what their auctions would trade now. All feeds report them from here, so the price is computed
-//! once. There are none before rules 6, so feeds that are computed from earlier events keep their message numbers.
+//! Tracks the auction calls in progress: the reason for each, and its indicative price and volume.
+//!
+//! All feeds read this state, so the indicative price is computed only once. Calls are tracked only since
+//! rules version 6, so that replaying older events still yields the same message numbers.
 
 use orders::Books;
 use std::collections::BTreeMap;
@@ -8,28 +10,29 @@ use wire::event::PhaseChanged;
 use wire::terms::Phase;
 use wire::{Event, EventData, InstrumentId, Nanos, Price, Qty};
 
-/// Why a call is running. The numbers are those of the depth feed.
+/// Why an auction call is in progress. The discriminants are the depth feed's wire values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CallCause {
-    /// The calendar or an operator has begun it.
+    /// A regular phase change, by the trading calendar or an operator.
     Phase = 0,
     VolatilityInterruption = 1,
     PriceExtension = 2,
     MarketOrderExtension = 3,
 }
 
-/// What is public of a call.
+/// The published state of an auction call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PublicCall {
-    /// ITCH's cross type of its auction.
+    /// The ITCH cross type of the auction that will end the call.
     pub(crate) cross: u8,
     pub(crate) cause: CallCause,
     pub(crate) extensions: u8,
-    /// It ends no sooner; 0 if it has no end yet. The random moment itself stays secret.
+    /// The earliest time at which the call can end, or 0 if none is scheduled. The randomised actual end is
+    /// never published.
     pub(crate) earliest_end: Nanos,
     /// The indicative price; 0 if nothing can be executed.
     pub(crate) price: Price,
-    /// What is bid at that price or above, and offered at that price or below.
+    /// The quantity bid at or above the indicative price. `offered` is the quantity offered at or below it.
     pub(crate) bid: Qty,
     pub(crate) offered: Qty,
 }
@@ -47,13 +50,13 @@ impl PublicCall {
         }
     }
 
-    /// The call after a change of phase. `before` is the one that was running.
+    /// Computes the call's state after a phase change. `before` is the call that was in progress, if any.
     fn after(before: Option<Self>, body: &PhaseChanged, timing: Option<Call>) -> Self {
         let call = match (before, body.before, body.phase) {
             (Some(call), was, is) if was == is => call,
             (_, _, Phase::ClosingAuction) => Self::new(b'C'),
             (Some(call), ..) => Self::new(call.cross),
-            // As at Nasdaq, a halt cross ends a volatility pause too.
+            // As at Nasdaq, a volatility pause ends with a halt cross, just like a halt.
             (None, Phase::Halted | Phase::Continuous, _) => Self::new(b'H'),
             (None, ..) => Self::new(b'O'),
         };
@@ -68,7 +71,7 @@ impl PublicCall {
     }
 }
 
-/// The running calls.
+/// The auction calls in progress, and how the last event changed them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Calls {
     pub(crate) running: BTreeMap<InstrumentId, PublicCall>,
@@ -88,7 +91,7 @@ impl Calls {
         self.changed.iter().filter_map(|id| Some((*id, self.get(*id)?)))
     }
 
-    /// Follows an event that the books have already applied.
+    /// Updates the calls for an event. `books` must already reflect that event.
     pub(crate) fn apply(&mut self, event: &Event<'_>, books: &Books) {
         self.changed.clear();
         self.ended = None;
@@ -124,7 +127,8 @@ impl Calls {
         self.update(id, None, books);
     }
 
-    /// Computes the auction of an instrument that is in a call. `call` replaces the one that is running.
+    /// Recomputes an instrument's indicative price and volume if it is in a call phase. If given, `call`
+    /// replaces the tracked call.
     fn update(&mut self, id: InstrumentId, call: Option<PublicCall>, books: &Books) {
         let Some(phase) =
             books.instrument(id).map(|instrument| instrument.phase()).filter(|phase| phase.is_call())
@@ -143,7 +147,9 @@ impl Calls {
     }
 }
 
-/// Whether the event activates rules under which market orders are on no level. Those that stood on one have left it without an event.
+/// Whether the event activates a rules version in which market orders no longer sit on a price level.
+/// Existing market orders then leave their levels without events of their own, so callers must refresh every
+/// book.
 pub(crate) fn moves_market_orders(event: &Event<'_>) -> bool {
     matches!(event.data(), Ok(EventData::RulesActivated(body)) if { body.rules }.market_orders_name_no_price())
 }

@@ -1,5 +1,5 @@
-//! A feed's channel: its multicast group, its retransmission address and its snapshots. It is shared by the thread that
-//! publishes and the one that answers requests.
+//! A feed's channel: its multicast group, its retransmission address and its snapshots. It is shared by the
+//! thread that publishes and the one that answers requests.
 
 use crate::archive::{ArchiveProgress, MessageArchive};
 use crate::blocks::{Blocks, messages};
@@ -21,7 +21,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use wire::Nanos;
 
-/// Recent messages that are retransmitted from memory, at 256 bytes each.
+/// The number of recent messages kept in memory for retransmission. Each takes 256 bytes.
 const RING: usize = 1 << 16;
 
 type Shared<T> = Arc<Mutex<T>>;
@@ -29,7 +29,7 @@ type Shared<T> = Arc<Mutex<T>>;
 /// Addresses and storage of a channel.
 #[derive(Clone, Debug)]
 pub struct ChannelConfig {
-    /// The stream.
+    /// Which feed the channel carries.
     pub stream: StreamKind,
     /// The multicast group.
     pub group: SocketAddrV4,
@@ -39,23 +39,23 @@ pub struct ChannelConfig {
     pub archive: Option<PathBuf>,
 }
 
-/// A channel. Clones share its state.
+/// A feed's multicast publication, with retransmission and snapshots. Clones share the same publication.
 #[derive(Clone, Debug)]
 pub struct FeedChannel {
     tag: [u8; 3],
     stream: StreamKind,
-    /// The number of the present session.
+    /// The number of the current MoldUDP64 session.
     session: u32,
     publication: Shared<MulticastPublication<RepairSocket>>,
     archive: Option<Shared<MessageArchive>>,
     snapshots: SnapshotHandover,
 }
 
-/// How far a channel has sent, with its recent messages.
+/// A channel's state in a checkpoint: its session, retransmission buffer and file position.
 #[derive(Clone, Debug)]
 pub(crate) struct ChannelProgress {
     session: u32,
-    /// The number of the first recent message.
+    /// The sequence number of the first message in `recent`.
     first: u64,
     recent: Bytes,
     archive: Option<ArchiveProgress>,
@@ -64,8 +64,8 @@ pub(crate) struct ChannelProgress {
 persist!(ChannelProgress { session, first, recent, archive });
 
 impl FeedChannel {
-    /// Opens a channel of a node, muted, before message 1 of session 1. Its datagrams are not sealed, since
-    /// feeds are public.
+    /// Opens a muted channel whose next message is number 1 of session 1. Feeds are public, so their
+    /// datagrams are not authenticated with the cluster's key.
     ///
     /// # Errors
     /// An address or the file is not available.
@@ -79,7 +79,7 @@ impl FeedChannel {
         let options = SocketOptions { key: None, ..configuration.socket_options(node) };
         let mut socket = DatagramSocket::bind(config.bind, &options)?;
         socket.set_faults(configuration.faults_of(node, 0));
-        // Consumers may have buffers for Ethernet's packet size only.
+        // Cap the datagram size, because consumers' buffers may hold only a standard Ethernet packet.
         let max_datagram = configuration.network.max_datagram.min(bus::DEFAULT_MAX_DATAGRAM);
         let mut publisher = Publisher::new(&PublisherConfig {
             ring: RING,
@@ -101,11 +101,11 @@ impl FeedChannel {
         Ok(Self { tag, stream, session: 1, publication, archive, snapshots: SnapshotHandover::default() })
     }
 
-    /// Numbers and keeps the messages of a session. They are sent at once unless the channel is muted.
-    /// Message numbers continue over a change of session.
+    /// Assigns sequence numbers to `messages` and stores them for retransmission. They are sent immediately
+    /// unless the channel is muted. Sequence numbers do not reset when `session` changes.
     ///
     /// # Errors
-    /// A lasting failure of the network or the disk.
+    /// The network or the disk has failed permanently.
     pub fn publish(&mut self, messages: &Blocks, session: u32, now: Nanos) -> anyhow::Result<()> {
         if messages.count() == 0 && session == self.session {
             return Ok(());
@@ -129,7 +129,7 @@ impl FeedChannel {
         Ok(())
     }
 
-    /// How far it has sent.
+    /// Captures the channel's state for a checkpoint.
     pub(crate) fn progress(&self) -> ChannelProgress {
         let (first, recent) = {
             let publication = lock(&self.publication);
@@ -144,10 +144,10 @@ impl FeedChannel {
         ChannelProgress { session: self.session, first, recent, archive }
     }
 
-    /// Continues where a channel of this feed has been. It stays muted.
+    /// Restores the channel's state from a checkpoint. The channel stays muted.
     ///
     /// # Errors
-    /// The file of the feed cannot be opened or extended.
+    /// The feed's file cannot be opened or extended.
     pub(crate) fn resume(&mut self, progress: ChannelProgress) -> io::Result<()> {
         let session = session_name(self.tag, self.stream, progress.session);
         if let Some((archive, progress)) = self.archive.as_ref().zip(progress.archive) {
@@ -162,29 +162,30 @@ impl FeedChannel {
         Ok(())
     }
 
-    /// Those of its file, which can take other files too.
+    /// Returns the shared checksum table of the feed's file. Callers may add other files to it.
     pub(crate) fn checksums(&self) -> Checksums {
         self.archive.as_ref().map(|archive| lock(archive).checksums.clone()).unwrap_or_default()
     }
 
-    /// All messages so far belong to events up to this time.
+    /// Records, for retention, that no message published so far is newer than `at`.
     pub(crate) fn mark(&self, at: Nanos) {
         if let Some(archive) = &self.archive {
             lock(archive).mark(at);
         }
     }
 
-    /// The offset in the file up to which all messages are older than this.
+    /// Returns an offset in the feed's file before which every message is older than `time`.
     pub(crate) fn offset_before(&self, time: Nanos) -> Option<u64> {
         lock(self.archive.as_ref()?).offset_before(time)
     }
 
-    /// Starts to send.
+    /// Starts multicasting. A muted channel only stores its messages.
     pub fn unmute(&self) {
         lock(&self.publication).set_muted(false);
     }
 
-    /// If a snapshot is requested, provides the state before message `next`.
+    /// If a client is waiting for a snapshot, builds one by calling `state`. `next` is the first message
+    /// number that it does not cover.
     pub fn provide_snapshot(&self, next: u64, now: Nanos, state: impl FnOnce() -> Blocks) {
         if self.snapshots.is_requested() {
             let session = session_name(self.tag, self.stream, self.session).to_bytes();
@@ -192,7 +193,7 @@ impl FeedChannel {
         }
     }
 
-    /// The stream and the place where its snapshots are handed over.
+    /// The feed's kind and its snapshot handover, for registering with the snapshot server.
     #[must_use]
     pub fn snapshot_source(&self) -> (StreamKind, SnapshotHandover) {
         (self.stream, self.snapshots.clone())
@@ -219,20 +220,22 @@ fn session_name(tag: [u8; 3], stream: StreamKind, session: u32) -> Session {
         .expect("the tag is validated, and sessions never reach two thousand million")
 }
 
-/// A panic in either thread ends the process; until then the other one may continue.
+/// Locks `shared`, ignoring poisoning. A panic in either thread terminates the process, and the other thread
+/// may continue until then.
 fn lock<T>(shared: &Mutex<T>) -> MutexGuard<'_, T> {
     shared.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The shortest message in bytes. It bounds the number of messages in an answer.
+/// The length of the shortest feed message in bytes. It bounds the number of messages in one retransmission.
 const MIN_MESSAGE_LEN: usize = 12;
 
-/// A socket that answers requests for old messages itself.
+/// Wraps a channel's socket to intercept retransmission requests that are too old for the in-memory ring, and
+/// serves them from the feed's file.
 #[derive(Debug)]
 pub(crate) struct RepairSocket {
     socket: DatagramSocket,
     archive: Option<Arc<Mutex<MessageArchive>>>,
-    /// The number of recent messages that the publication answers for from memory.
+    /// The number of recent messages that the publication retransmits from memory.
     ring_len: u64,
     max_datagram: usize,
 }

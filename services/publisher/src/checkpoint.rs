@@ -1,4 +1,4 @@
-//! The state of the feeds as bytes.
+//! Serialises the feeds' state for checkpoints.
 
 use crate::blocks::Blocks;
 use crate::calls::{CallCause, PublicCall};
@@ -10,11 +10,12 @@ use node::configuration::FeedFormat;
 use persist::{Malformed, Persist, Reader, persist, persist_bytes, persist_enum};
 use wire::{InstrumentId, OrderId, Symbol};
 
-/// The version of the publisher's state. It rises with every change of what is written here, in `channel`, `archive`, `market` and
-/// `orders`.
+/// The version of the publisher's checkpoint format. Increment it whenever the serialised state changes here
+/// or in `channel`, `archive`, `market` or `orders`.
 const VERSION: u32 = 1;
 
-/// The version under which a publisher keeps its checkpoints. Those of the other format do not match it, so they are not read.
+/// The checkpoint version for a feed format. ITCH and wide feeds use different values, so that neither loads
+/// the other's checkpoints.
 pub(crate) fn version(format: FeedFormat) -> u32 {
     match format {
         FeedFormat::Itch => VERSION,
@@ -80,16 +81,17 @@ impl Feed {
         (self.to_display_in, self.defined_count, self.time).save(to);
         (self.day_has_begun, self.cross, self.session).save(to);
         self.last.save(to);
-        // Under earlier rules there is no call, and the state is the one that earlier releases read and write.
+        // Auction calls are tracked only since rules version 6. Omitting them until then keeps the checkpoint
+        // compatible with earlier releases.
         if self.market.books().market_orders_name_no_price() {
             self.calls.running.save(to);
         }
     }
 
-    /// Reads the state into a feed that has applied no event.
+    /// Loads a saved state into a feed that has not applied any event.
     ///
     /// # Errors
-    /// The bytes are no such state. Then this feed must not be used.
+    /// The bytes are malformed. The feed is then partly overwritten and must be discarded.
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         self.market.restore(from)?;
         for _ in 0..from.read::<usize>()? {
@@ -118,10 +120,11 @@ impl DepthFeed {
         (self.changed, self.last, self.at).save(to);
     }
 
-    /// Reads the state into a feed that has applied no event.
+    /// Loads a saved state into a feed that has not applied any event.
     ///
     /// # Errors
-    /// The bytes are no such state, or of a feed with another number of levels. Then this feed must not be used.
+    /// The bytes are malformed, or were saved with a different number of levels. The feed must then be
+    /// discarded.
     pub fn restore(&mut self, from: &mut Reader<'_>) -> Result<(), Malformed> {
         let wrong = from.malformed();
         if from.read::<usize>()? != self.levels {

@@ -1,4 +1,5 @@
-//! The checksums of the publisher's files. Other programs read those files, so the checksums are kept in the checkpoints.
+//! Block checksums of the publisher's feed and candle files. They are stored in the checkpoints, because
+//! other programs read those files and expect their plain format.
 
 use market::archived;
 use persist::{Bytes, Malformed, Persist, Reader, persist};
@@ -10,12 +11,12 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The version of what a checkpoint has of them.
+/// The format version of a checkpoint's checksum section.
 const VERSION: u8 = 1;
-/// No block spans a multiple of this. The beginning of a file is removed in the same steps.
+/// Checksum blocks never cross a multiple of this offset. Retention trims files at the same granularity.
 const BLOCK_LEN: u64 = 64 << 10;
 
-/// Some bytes of a file, and their CRC-32.
+/// A byte range of a file and its CRC-32.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Block {
     pub(crate) begin: u64,
@@ -35,7 +36,7 @@ impl Block {
     }
 }
 
-/// The blocks of each file in their order, by its path.
+/// Each file's blocks in offset order, keyed by path.
 pub(crate) type Files = BTreeMap<PathBuf, Vec<Block>>;
 
 #[derive(Debug, Default)]
@@ -48,7 +49,8 @@ struct State {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Checksums(Arc<Mutex<State>>);
 
-/// Adds bytes to the blocks of a file, which end at `offset` or before.
+/// Extends a file's checksums with `bytes` written at `offset`. The existing blocks must end at or before
+/// `offset`.
 fn extend(blocks: &mut Vec<Block>, mut offset: u64, mut bytes: &[u8]) {
     while !bytes.is_empty() {
         let (part, rest) = bytes.split_at(bytes.len().min((BLOCK_LEN - offset % BLOCK_LEN) as usize));
@@ -66,7 +68,7 @@ impl Checksums {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the bytes that were appended to a file.
+    /// Updates the checksums after `bytes` were appended to a file at `offset`.
     pub(crate) fn append(&self, path: &Path, offset: u64, bytes: &[u8]) {
         let files = &mut self.state().files;
         match files.get_mut(path) {
@@ -79,17 +81,17 @@ impl Checksums {
         self.state().files.keys().cloned().collect()
     }
 
-    /// The first block of a file that ends behind an offset.
+    /// The first block of a file that ends after `offset`.
     pub(crate) fn block_from(&self, path: &Path, offset: u64) -> Option<Block> {
         let state = self.state();
         let blocks = state.files.get(path)?;
         blocks.get(blocks.partition_point(|block| block.end() <= offset)).copied()
     }
 
-    /// Reads a block, and records it if it is damaged.
+    /// Reads and verifies a block, queueing it for repair if it is damaged.
     ///
     /// # Errors
-    /// `NotFound` if it was removed; any other means damage.
+    /// `NotFound` if the block was removed. Any other error means that it is damaged.
     pub(crate) fn read_block(&self, path: &Path, block: Block) -> io::Result<Vec<u8>> {
         let mut bytes = vec![0; block.len as usize];
         let error = match archived::read(path, &mut bytes, block.begin) {
@@ -104,10 +106,10 @@ impl Checksums {
         Err(error)
     }
 
-    /// Reads a range of a file, and checks all of it that has checksums.
+    /// Reads a byte range of a file, verifying every part that has a checksum.
     ///
     /// # Errors
-    /// As of [`Self::read_block`].
+    /// See [`Self::read_block`].
     pub(crate) fn read(&self, path: &Path, range: Range<u64>) -> io::Result<Vec<u8>> {
         let (mut bytes, mut at) = (Vec::new(), range.start);
         while at < range.end {
@@ -126,7 +128,8 @@ impl Checksums {
         Ok(bytes)
     }
 
-    /// Gives checksums to the beginning of a file that a release without them has written, as it is now. `pace` can end that early.
+    /// Backfills checksums for the start of a file that an earlier release wrote without them, trusting its
+    /// current contents. `pace` throttles the reads, and cancels by returning false.
     pub(crate) fn adopt(&self, path: &Path, pace: &mut dyn FnMut(u64) -> bool) -> io::Result<()> {
         let Some(first) = self.block_from(path, 0) else { return Ok(()) };
         let (mut earlier, mut at) = (Vec::new(), archived::first_readable(path)?.next_multiple_of(BLOCK_LEN));
@@ -151,7 +154,8 @@ impl Checksums {
         !self.state().damaged.is_empty()
     }
 
-    /// Writes them with paths below `directory`, since another publisher may read them.
+    /// Serialises the checksums with paths relative to `directory`, because another publisher may load the
+    /// checkpoint.
     pub(crate) fn save(&self, directory: &Path, to: &mut Vec<u8>) {
         let state = self.state();
         (VERSION, state.files.len()).save(to);
@@ -161,9 +165,10 @@ impl Checksums {
         }
     }
 
-    /// Reads those of a checkpoint, without the files that are too short for it: what they lack is left out, and is no damage.
+    /// Loads the checksums from a checkpoint. Files shorter than the checkpoint expects are skipped, so that
+    /// data this publisher never had is not mistaken for corruption.
     pub(crate) fn load(directory: &Path, from: &mut Reader<'_>) -> Result<Files, Malformed> {
-        // Earlier releases end here.
+        // Checkpoints from earlier releases have no checksum section.
         if from.is_empty() {
             return Ok(Files::new());
         }

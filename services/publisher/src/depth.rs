@@ -1,6 +1,8 @@
-//! The depth feed: the best levels of every book and the trades, in a format of its own (docs/internals/feeds.md).
-//! Every message is complete in itself, so a consumer that has lost some recovers a book with its next
-//! change. Like the ITCH feed it is a pure function of the events.
+//! The depth feed: trades and the best price levels of every book, in Lockstep's own format
+//! (docs/internals/feeds.md).
+//!
+//! Messages carry absolute values instead of deltas, so a consumer that misses some recovers with the book's
+//! next change. Like the ITCH feed, this feed is a pure function of the events.
 
 use crate::Feed;
 use crate::blocks::Blocks;
@@ -14,7 +16,7 @@ use wire::{Event, InstrumentId, Nanos, Price};
 use zerocopy::big_endian::{I64, U32, U64};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// The levels of each side in one message.
+/// The number of price levels per side in one message.
 pub const LEVELS: usize = 5;
 
 /// A price level.
@@ -31,11 +33,11 @@ pub struct Level {
     pub orders: U32,
 }
 
-/// `L`: the present levels of a book.
+/// `L`: the current state of up to five price levels on each side of a book.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]
 pub struct LevelsMessage {
-    /// `L`.
+    /// The message type, `L`.
     pub kind: u8,
     /// 0: levels 1 to 5; 1: levels 6 to 10; and so on.
     pub part: u8,
@@ -47,9 +49,9 @@ pub struct LevelsMessage {
     pub instrument: U32,
     /// Nanoseconds since the Unix epoch.
     pub at: U64,
-    /// Best first.
+    /// The bid levels, best first.
     pub bid: [Level; LEVELS],
-    /// Best first.
+    /// The offer levels, best first.
     pub offer: [Level; LEVELS],
 }
 
@@ -57,7 +59,7 @@ pub struct LevelsMessage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]
 pub struct TradeMessage {
-    /// `T`.
+    /// The message type, `T`.
     pub kind: u8,
     /// The side of the incoming order: `B` or `S`; blank in an auction.
     pub taker: u8,
@@ -81,19 +83,19 @@ pub struct TradeMessage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]
 pub struct InstrumentMessage {
-    /// `I`.
+    /// The message type, `I`.
     pub kind: u8,
     /// 1 closed, 2 pre-open, 3 opening auction, 4 continuous, 5 closing auction, 6 halted.
     pub phase: u8,
-    /// The decimals of a price unit, and in the high four bits those of a quantity.
+    /// The number of decimal places of prices (low four bits) and quantities (high four bits).
     pub decimals: u8,
     /// 1 for a test symbol.
     pub testing: u8,
-    /// Its number.
+    /// The instrument's number.
     pub instrument: U32,
     /// Nanoseconds since the Unix epoch.
     pub at: U64,
-    /// Padded with zeros.
+    /// The symbol, padded with zeros.
     pub symbol: [u8; 16],
     /// Prices are multiples of this, in price units.
     pub tick: I64,
@@ -101,17 +103,19 @@ pub struct InstrumentMessage {
     pub lot: U64,
 }
 
-/// `A`: a call, and what its auction would trade now. Sent when the call begins, and with each change.
+/// `A`: the indicative price and volume of an auction call. Sent when the call begins and whenever it
+/// changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C)]
 pub struct AuctionMessage {
-    /// `A`.
+    /// The message type, `A`.
     pub kind: u8,
     /// `O`: opening auction; `C`: closing auction; `H`: auction after a halt or a volatility interruption.
     pub cross: u8,
-    /// 0, or 1 volatility interruption, 2 extended for its price, 3 extended for unfilled market orders.
+    /// The reason for the call: 0 regular phase, 1 volatility interruption, 2 price extension, 3 extension
+    /// for unfilled market orders.
     pub cause: u8,
-    /// How often the call was extended.
+    /// How many times the call has been extended.
     pub extensions: u8,
     /// The instrument's number.
     pub instrument: U32,
@@ -123,7 +127,7 @@ pub struct AuctionMessage {
     pub bid: U64,
     /// The quantity that is offered at this price or below.
     pub offered: U64,
-    /// The call ends no sooner; 0 if it has no end yet.
+    /// The earliest time at which the call can end, or 0 if none is scheduled.
     pub earliest_end: U64,
 }
 
@@ -141,7 +145,8 @@ pub struct DepthFeed {
     parts: usize,
     pub(crate) levels: usize,
     pub(crate) published: HashMap<InstrumentId, Vec<LevelsMessage>, FxBuildHasher>,
-    /// The instrument whose book has changed but is not settled yet.
+    /// The instrument whose book the current command has changed. Its levels are published once the command's
+    /// remaining events have been applied.
     pub(crate) changed: Option<InstrumentId>,
     pending: Blocks,
     pub(crate) last: u64,
@@ -149,7 +154,7 @@ pub struct DepthFeed {
 }
 
 impl DepthFeed {
-    /// Creates the state before event 1. `levels` are published of each side.
+    /// Creates an empty feed that publishes the best `levels` price levels of each side.
     ///
     /// # Panics
     /// `levels` is 0.
@@ -174,7 +179,8 @@ impl DepthFeed {
             return;
         }
         self.at = event.header().timestamp;
-        // Under earlier rules the change of an old trade has no message, and the later ones must keep their numbers.
+        // Publish corrections and busts of trades evicted from memory only since rules version 6. Adding such
+        // messages for earlier events would shift the numbers of all later messages.
         let old_trade =
             || market.change_of_old_trade(event).filter(|_| market.books().market_orders_name_no_price());
         if let Some(trade) = change.trade.or_else(old_trade) {
@@ -227,7 +233,8 @@ impl DepthFeed {
         self.last
     }
 
-    /// Every instrument with its call, and every book as it was last published.
+    /// Builds a snapshot for late joiners: every instrument, its auction call if any, and its last published
+    /// levels.
     #[must_use]
     pub fn snapshot(&self, feed: &Feed) -> Blocks {
         let mut blocks = Blocks::default();
@@ -243,7 +250,8 @@ impl DepthFeed {
         blocks
     }
 
-    /// Whether a price lies behind the last published level, as most orders of a deep book do.
+    /// Whether `price` lies outside the published depth, so that a change there needs no message. This is the
+    /// fast path for most orders in a deep book.
     fn is_behind(&self, instrument: InstrumentId, side: Side, price: Price) -> bool {
         let (part, last) = ((self.levels - 1) / LEVELS, (self.levels - 1) % LEVELS);
         let Some(published) = self.published.get(&instrument).and_then(|parts| parts.get(part)) else {
@@ -300,7 +308,7 @@ impl DepthFeed {
     }
 }
 
-/// The next levels, as many as fit a message, and their number.
+/// Takes up to `LEVELS` levels from `from` and returns them with their count.
 fn fill(from: &mut impl Iterator<Item = Level>) -> ([Level; LEVELS], u8) {
     let mut levels = [Level::default(); LEVELS];
     let mut count = 0;

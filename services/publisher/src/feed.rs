@@ -1,10 +1,10 @@
-//! Turns events into the messages of the feed. The result is a pure function of the events from event 1 on,
-//! so all publishers send the same messages under the same numbers.
+//! Translates engine events into order-by-order (ITCH) messages. The output is a pure function of the events
+//! from event 1 onwards, so all publishers send the same messages with the same sequence numbers.
 //!
-//! An order that comes in is shown when it rests in the book, and its fills are reported through the orders
-//! that it meets. Only the books know where an order rests and whether further events of a command must
-//! follow ([`orders::Books::is_settled`]). Until then no new order is shown, so the batching of events has no
-//! influence.
+//! An incoming order is displayed only once it rests in the book. Its immediate fills are reported as
+//! executions of the resting orders that it matches. New orders are therefore held back until the books show
+//! that the command has no more events to come ([`orders::Books::is_settled`]). This makes the output
+//! independent of how events are batched.
 
 use crate::blocks::Blocks;
 use crate::calls::Calls;
@@ -26,12 +26,13 @@ mod display;
 
 type Map<K, V> = HashMap<K, V, FxBuildHasher>;
 
-/// The order references and match numbers that the feed itself assigns begin here; the lower bits are the
-/// number of the message that introduces them. Lower values are the exchange's own order ids (FIX 37) and
-/// trade ids.
+/// The base of the order references and match numbers that the feed assigns itself. Their low bits are the
+/// number of the message that introduces them. Values below this base are the exchange's own order ids (FIX
+/// tag 37) and trade ids.
 pub const FIRST_FEED_REFERENCE: u64 = 1 << 63;
 
-/// The state of the feed.
+/// The order-by-order feed: the market's state, what consumers have been shown of it, and the unsent
+/// messages.
 #[derive(Clone, Debug)]
 pub struct Feed {
     pub(crate) format: FeedFormat,
@@ -39,9 +40,9 @@ pub struct Feed {
     pub(crate) calls: Calls,
     pub(crate) listings: Map<InstrumentId, Listing>,
     pub(crate) displayed: Map<OrderId, DisplayedOrder>,
-    /// Orders that are shown when the present command is complete; empty between commands.
+    /// Orders to display once the current command completes. Empty between commands.
     pub(crate) to_display: Map<OrderId, ReferenceKind>,
-    /// The instrument of these orders.
+    /// The instrument of the orders in `to_display`.
     pub(crate) to_display_in: InstrumentId,
     /// The number of instruments defined so far.
     pub(crate) defined_count: usize,
@@ -59,13 +60,13 @@ pub struct Feed {
 }
 
 impl Feed {
-    /// Creates the state before event 1, of a feed in the format of ITCH.
+    /// Creates an ITCH feed that has not applied any event.
     #[must_use]
     pub fn new(limits: &market::Limits) -> Self {
         Self::with_format(limits, FeedFormat::Itch)
     }
 
-    /// Creates the state before event 1.
+    /// Creates a feed in the given format that has not applied any event.
     #[must_use]
     pub fn with_format(limits: &market::Limits, format: FeedFormat) -> Self {
         Self {
@@ -126,7 +127,7 @@ impl Feed {
         Ok(change)
     }
 
-    /// The market behind the feed.
+    /// The books, trades and candles that the feed has built from the events.
     #[must_use]
     pub fn market(&self) -> &Market {
         &self.market
@@ -149,14 +150,14 @@ impl Feed {
         self.last
     }
 
-    /// The session number. It rises when acknowledged history was given up, since earlier messages are then
-    /// invalid.
+    /// The MoldUDP64 session number. It increases when the cluster may have lost committed history, because
+    /// messages already published may then be invalid.
     #[must_use]
     pub fn session(&self) -> u32 {
         self.session
     }
 
-    /// The limitations of ITCH that were met since the last call, for the operator.
+    /// Returns and clears the warnings about values that did not fit ITCH's fields, for the caller to log.
     pub fn take_limitations(&mut self) -> Vec<ItchLimitation> {
         std::mem::take(&mut self.limitations)
     }
@@ -199,7 +200,7 @@ impl Feed {
                 match fill.liquidity {
                     Liquidity::Maker => self.fill_in_book(fill),
                     Liquidity::Auction => self.fill_in_auction(fill),
-                    // The maker's message reports what the taker has matched.
+                    // ITCH reports each trade once, as an execution of the maker's order.
                     Liquidity::Taker => {}
                 }
                 if { fill.order.leaves } == Qty(0) {
@@ -223,7 +224,7 @@ impl Feed {
             }
             EventData::PhaseChanged(body) => self.phase_changed(body),
             EventData::AuctionUncrossed(body) => self.print_auction(body.instrument, body.price, body.qty),
-            // There is an event for either side; one of them is enough.
+            // Busts and corrections produce one event per side. Publish only for the buy side.
             EventData::TradeBusted(body) if body.trade.side == Side::Buy => {
                 self.print_broken_trade(&body.trade);
             }
@@ -241,7 +242,7 @@ impl Feed {
         }
     }
 
-    /// Sends the instrument's directory message again, whose lot may have changed.
+    /// Republishes an instrument's Stock Directory message, because its lot size may have changed.
     fn repeat_directory(&mut self, instrument: InstrumentId) {
         let terms = self.books().instrument(instrument).map(|found| found.terms);
         if let Some((listing, terms)) = self.listings.get(&instrument).zip(terms) {
@@ -257,7 +258,7 @@ impl Feed {
         let (locate, stock) = (listing.locate, listing.stock);
         let (mut left, most) = (qty.0, listing.max_number());
         while left > 0 {
-            // Quantities beyond the field's range are split.
+            // Split a quantity that is too large for the field across several messages.
             let shares = left.min(most);
             left -= shares;
             self.emit(locate, |head| Trade {
@@ -280,7 +281,8 @@ impl Feed {
     }
 
     fn print_auction(&mut self, instrument: InstrumentId, price: Price, qty: Qty) {
-        // The auction gets a match number of its own. Each of its trades has one too, and can be busted.
+        // Assign the cross its own match number. Its individual trades keep theirs, so that each can be
+        // busted.
         let (trade, cross) = (FIRST_FEED_REFERENCE | (self.last + 1), self.cross);
         let Some(listing) = self.listings.get_mut(&instrument) else { return };
         let Some(price) = listing.price(price, &mut self.limitations) else { return };
@@ -292,7 +294,7 @@ impl Feed {
         let changed: Vec<_> = self.calls.changed().collect();
         for (id, call) in changed {
             let Some(listing) = self.listings.get_mut(&id) else { continue };
-            // For the operator's warning, if the price does not fit.
+            // Called only for its side effect: it warns the operator if the price does not fit.
             listing.price(call.price, &mut self.limitations);
             let listing = listing.clone();
             self.emit(listing.locate, |head| listing.imbalance(head, &call));
@@ -312,7 +314,8 @@ impl Feed {
         }
         let is_interrupted = call.is_some() && before == Phase::Continuous;
         if is_interrupted || phase == Phase::ClosingAuction {
-            // The orders that waited for the auction have joined the book, or the rest of the order that has interrupted trading.
+            // Display the orders that joined the book with this phase change: those waiting for the auction,
+            // or the remainder of the order that triggered the volatility interruption.
             let queue =
                 [Side::Buy, Side::Sell].into_iter().flat_map(|side| self.market.books().queue(id, side));
             let orders = queue.map(|order| order.view.order);
@@ -336,8 +339,8 @@ fn letter(side: Side) -> u8 {
 }
 
 impl Feed {
-    /// Every instrument with its trading state, and every displayed order in the order of its queue. A
-    /// consumer that has applied them continues behind [`Feed::last`].
+    /// Builds a snapshot for late joiners: every instrument with its trading state, and every displayed order
+    /// in queue priority. After applying it, a consumer continues with the message after [`Feed::last`].
     #[must_use]
     pub fn snapshot(&self) -> Blocks {
         let mut blocks = Blocks::default();

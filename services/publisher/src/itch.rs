@@ -16,10 +16,10 @@ pub const ITCH_STOCK_LEN: usize = 8;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Number(pub u64);
 
-/// Nanoseconds of a day.
+/// The number of nanoseconds in a day.
 const DAY: u64 = 86_400 * Nanos::SECOND.0;
 
-/// The common head of all messages, without their type.
+/// The header fields that follow the type byte in every message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Head {
     /// The instrument's locate code; 0 for none.
@@ -30,7 +30,7 @@ pub struct Head {
 
 /// A message, or a field of one.
 pub trait Encode {
-    /// Appends its bytes.
+    /// Appends the wire encoding of `self` to `to`.
     fn encode(&self, format: FeedFormat, to: &mut Vec<u8>);
 }
 
@@ -55,7 +55,7 @@ impl<const LEN: usize> Encode for [u8; LEN] {
 impl Encode for Head {
     fn encode(&self, _: FeedFormat, to: &mut Vec<u8>) {
         to.extend_from_slice(&self.locate.to_be_bytes());
-        // The tracking number.
+        // ITCH's tracking number, which is always zero in this feed.
         to.extend_from_slice(&[0; 2]);
         to.extend_from_slice(&self.at);
     }
@@ -135,7 +135,8 @@ messages! {
         price_tier: u8,
         /// `N`.
         etp: u8,
-        /// 0, or the number of price decimals if that is not four; and 100 for each quantity decimal.
+        /// ITCH's ETP leverage factor, reused for precision: the number of price decimals plus 100 times the
+        /// number of quantity decimals. In the ITCH format, 0 price decimals stands for the standard four.
         decimals: u32,
         /// `N`.
         inverse: u8,
@@ -153,7 +154,7 @@ messages! {
     }
     /// A new displayed order.
     b'A' AddOrder {
-        /// Its reference.
+        /// The order reference number.
         reference: u64,
         /// `B` or `S`.
         side: u8,
@@ -166,7 +167,7 @@ messages! {
     }
     /// An order was executed at its price.
     b'E' OrderExecuted {
-        /// Its reference.
+        /// The order reference number.
         reference: u64,
         /// The executed quantity.
         shares: Number,
@@ -175,7 +176,7 @@ messages! {
     }
     /// An order was executed at another price than its own, in an auction.
     b'C' OrderExecutedWithPrice {
-        /// Its reference.
+        /// The order reference number.
         reference: u64,
         /// The executed quantity.
         shares: Number,
@@ -186,19 +187,19 @@ messages! {
         /// The auction price.
         price: Number,
     }
-    /// An order displays less and keeps its priority.
+    /// An order's displayed quantity was reduced. The order keeps its priority.
     b'X' OrderCancel {
-        /// Its reference.
+        /// The order reference number.
         reference: u64,
         /// The removed quantity.
         shares: Number,
     }
     /// An order was removed.
     b'D' OrderDelete {
-        /// Its reference.
+        /// The order reference number.
         reference: u64,
     }
-    /// An order was replaced by another one of the same side, which is last on its level.
+    /// An order was replaced by a new one on the same side, which joins the back of its price level.
     b'U' OrderReplace {
         /// The old reference.
         original: u64,
@@ -209,11 +210,11 @@ messages! {
         /// The price.
         price: Number,
     }
-    /// A trade with an order that was not displayed, at least in part.
+    /// A trade against quantity that was not displayed.
     b'P' Trade {
         /// Zero.
         reference: u64,
-        /// The side of that order.
+        /// The side of the non-displayed order.
         side: u8,
         /// The quantity.
         shares: Number,
@@ -234,26 +235,27 @@ messages! {
         price: Number,
         /// The match number of the auction. Its trades have their own.
         trade: u64,
-        /// `O`: opening auction; `C`: closing auction; `H`: auction after a halt or a volatility interruption.
+        /// `O`: opening auction; `C`: closing auction; `H`: auction after a halt or a volatility
+        /// interruption.
         cross: u8,
     }
-    /// Net Order Imbalance Indicator: what the auction of a call would trade now.
+    /// Net Order Imbalance Indicator: what would trade if the auction uncrossed now.
     b'I' Imbalance {
         /// The quantity that would trade.
         paired: u64,
         /// The quantity that would stay unfilled at the price.
         imbalance: u64,
-        /// Its side: `B` or `S`; `N`: there is none; `O`: nothing can be executed.
+        /// The side of the imbalance: `B` or `S`; `N` if there is none; `O` if nothing can be executed.
         direction: u8,
         /// The symbol.
         stock: Stock,
         /// The indicative price, or 0. All orders are in one book, so the three prices are the same.
         far_price: Number,
-        /// The same.
+        /// Always equal to `far_price`.
         near_price: Number,
-        /// The same.
+        /// Always equal to `far_price`.
         reference_price: Number,
-        /// As in [`CrossTrade`].
+        /// The cross type, with the same values as in [`CrossTrade`].
         cross: u8,
         /// `L`: the prices differ by less than 1 %; blank without a price.
         variation: u8,
@@ -266,14 +268,14 @@ messages! {
 }
 
 impl Stock {
-    /// The field for a text that is at most as long as a symbol.
+    /// Pads `text` with blanks. It must not be longer than a symbol.
     pub(crate) fn of(text: &[u8]) -> Self {
         Self(std::array::from_fn(|at| text.get(at).copied().unwrap_or(b' ')))
     }
 }
 
 impl Head {
-    /// The head of a message about this instrument, for an event of this time.
+    /// Builds a message header from an instrument's locate code and an event's timestamp.
     #[must_use]
     pub fn new(locate: u16, at: Nanos) -> Self {
         let [_, _, since_midnight @ ..] = (at.0 % DAY).to_be_bytes();

@@ -1,31 +1,33 @@
-//! The market data publisher: order books and trades of the exchange as NASDAQ ITCH 5.0 messages in MoldUDP64
-//! packets, sent by multicast. docs/reference/market-data.md describes the feeds to consumers.
+//! The market data publisher. It multicasts the exchange's order books and trades as NASDAQ ITCH 5.0 messages
+//! in MoldUDP64 packets. docs/reference/market-data.md describes the feeds for consumers.
 //!
-//! - [`Feed`] and [`DepthFeed`] turn events into messages, order by order and level by level.
-//! - [`itch`], [`blocks`] and [`soup`] hold the message formats and framings.
+//! - [`Feed`] turns events into order-by-order messages, and [`DepthFeed`] into price-level messages.
+//! - [`itch`], [`blocks`] and [`soup`] define the message formats and their framing.
 //! - [`PublisherNode`] follows the events and publishes the messages.
-//! - [`FeedChannel`] is a multicast group with its retransmission: recent messages from memory, older ones
-//!   from a file.
-//! - [`SnapshotServer`] sends the present state of a feed to consumers that join late, as Nasdaq's GLIMPSE
-//!   does.
-//! - [`fix_feed`] serves books, trades and trading status to members without multicast.
+//! - [`FeedChannel`] is a multicast group with retransmission. It serves recent messages from memory and
+//!   older ones from a file.
+//! - [`SnapshotServer`] sends a feed's current state to late joiners, like Nasdaq's GLIMPSE.
+//! - [`fix_feed`] serves books, trades and trading status over FIX, for members without multicast.
 //!
 //! # Invariants
 //!
-//! - Messages and their numbers are a pure function of the events from event 1 on, however these are batched,
-//!   so all publishers send the same. A checkpoint stands for all events up to its own.
-//! - An order appears in the feed only when it rests in the book.
-//! - No damaged message is retransmitted. A damaged part of a file is replaced only by the bytes that it had.
-//! - No message is published twice on a channel, not even after a restart.
-//! - What does not fit the fields of ITCH is reported to the operator ([`ItchLimitation`]). The wide format holds
-//!   everything.
-//! - Snapshots and retransmissions are served within fixed limits, and no feed waits for a consumer.
+//! - Messages and their sequence numbers are a pure function of the events from event 1 onwards, regardless
+//!   of batching, so all publishers send identical feeds. Loading a checkpoint is equivalent to replaying the
+//!   events that it covers.
+//! - An order appears in the feed only once it rests in the book.
+//! - Corrupt messages are never retransmitted. A corrupt block of a file is overwritten only with its
+//!   original bytes.
+//! - No message is published twice on a channel, even after a restart.
+//! - Values that do not fit ITCH's fields are reported to the operator ([`ItchLimitation`]). The wide format
+//!   can represent them.
+//! - Snapshots and retransmissions use bounded resources, and no feed waits for a consumer.
 //!
 //! # Decisions
 //!
-//! - What ITCH's fields cannot hold is in a second format of the same feed, not in further messages: ITCH parsers stop at a type that
-//!   they do not know.
-//! - Market data over FIX has a thread with its own copy of the books, so neither a snapshot nor a slow member delays the multicast.
+//! - Values too large for ITCH are offered in a separate wide format of the same feed. Extra message types
+//!   would not work, because ITCH parsers stop at an unknown type.
+//! - FIX market data runs on its own thread with its own copy of the books, so neither a snapshot nor a slow
+//!   member delays the multicast.
 
 #![forbid(unsafe_code)]
 

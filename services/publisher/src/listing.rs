@@ -11,7 +11,7 @@ use wire::{Price, Qty};
 
 /// The decimals of a price in ITCH.
 const DECIMALS: u8 = 4;
-/// What an operator does about a limitation.
+/// The advice appended to warnings about values that do not fit ITCH's fields.
 const REMEDY: &str = "a publisher with feed_format = \"wide\" sends all of it";
 
 /// An instrument in the feed.
@@ -31,7 +31,7 @@ pub struct Listing {
     pub(crate) reported: ReportedLimitations,
 }
 
-/// The limitations that are reported once for each instrument.
+/// Which warnings have already been issued for an instrument, so that each is logged only once.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ReportedLimitations {
     pub(crate) price: bool,
@@ -41,7 +41,7 @@ pub(crate) struct ReportedLimitations {
 /// A value that does not fit the fields of ITCH, and how the feed handles it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ItchLimitation {
-    /// All locate codes are assigned.
+    /// The instrument is omitted from the feed because all locate codes are in use.
     Unlisted(wire::Symbol),
     /// The symbol is longer than eight characters.
     Symbol(wire::Symbol, Stock),
@@ -116,7 +116,7 @@ impl Listing {
             return Some(Self { format, locate, stock, decimals, scale: (1, 1), symbol, reported });
         }
         if symbol.as_bytes().len() > ITCH_STOCK_LEN {
-            // At most five digits.
+            // A locate code has at most five digits, so this name always fits.
             stock = Stock::of(format!("#{locate}").as_bytes());
             limitations.push(ItchLimitation::Symbol(symbol, stock));
         }
@@ -126,7 +126,7 @@ impl Listing {
         let power = |digits: u8| 10_i64.pow(digits.into());
         let (scale, other) = match decimals.checked_sub(DECIMALS) {
             None | Some(0) => ((power(DECIMALS - decimals), 1), 0),
-            // All its prices end with zeros.
+            // The tick size makes the extra decimals always zero, so they can be dropped.
             Some(more) if tick.0 % power(more) == 0 => ((1, power(more)), 0),
             Some(_) => {
                 limitations.push(ItchLimitation::Decimals(symbol, decimals));
@@ -166,7 +166,7 @@ impl Listing {
         }
     }
 
-    /// The message that says in which phase the instrument is.
+    /// Builds the Trading Action message that announces the instrument's phase.
     pub(crate) fn action(&self, head: Head, phase: Phase, call: Option<PublicCall>) -> TradingAction {
         let (state, reason) = match phase {
             Phase::Closed => (b'H', *b"CLSD"),
@@ -186,7 +186,8 @@ impl Listing {
         TradingAction { head, stock: self.stock, state, reserved: b' ', reason }
     }
 
-    /// The message that says what the auction of a call would trade. A price that does not fit is 0.
+    /// Builds the imbalance (NOII) message for an auction call. A price that does not fit the field is sent
+    /// as 0.
     pub(crate) fn imbalance(&self, head: Head, call: &PublicCall) -> Imbalance {
         let price = self.scaled(call.price).unwrap_or(Number(0));
         let direction = match call.bid.cmp(&call.offered) {
@@ -220,9 +221,9 @@ impl Listing {
 
     /// Like [`Listing::price`], without a report to the operator.
     pub(crate) fn scaled(&self, price: Price) -> Option<Number> {
-        // Prices have 40 bits, and the scale at most 14.
+        // The product cannot overflow: prices have 40 bits and the scale factor at most 14.
         let scaled = u64::try_from(price.0 * self.scale.0 / self.scale.1).ok()?;
-        // A tick can become finer than the decimals that the listing has begun with.
+        // The tick size may have become finer since the scale was chosen, so check that no digits are lost.
         let is_exact = price.0 % self.scale.1 == 0;
         (is_exact && scaled <= self.max_number()).then_some(Number(scaled))
     }

@@ -1,5 +1,8 @@
-//! The publisher as a node: follows the events and publishes the messages that they yield. Its checkpoints have the feeds, what the
-//! channels keep for retransmission, and how far the files are written. There is no other state.
+//! The publisher node, which follows the committed events and publishes the resulting messages.
+//!
+//! A checkpoint holds its entire state: the feeds, the channels' retransmission buffers, and the write
+//! positions of its files. After a restart the node replays events with its channels muted, so that no
+//! message is multicast twice.
 
 use crate::checkpoint;
 use crate::checksums::Checksums;
@@ -22,7 +25,8 @@ use wire::{Event, Nanos, Outbound};
 
 /// How long a connection to a logger may take.
 const CONNECT: Duration = Duration::from_millis(300);
-/// The sessions of a wide feed begin after this number, `W00000` in a session name. So no consumer takes one for a session of ITCH.
+/// The offset added to a wide feed's session numbers (`W00000` in a session name), so that consumers cannot
+/// mistake it for an ITCH feed.
 const WIDE_SESSIONS: u32 = 32 * 36_u32.pow(5);
 
 /// The name of the file with all messages of a feed.
@@ -39,7 +43,7 @@ pub struct PublisherNode {
     feed: Feed,
     channel: FeedChannel,
     depth: Option<(DepthFeed, FeedChannel)>,
-    /// The changes for the members on FIX, and the way to their thread.
+    /// The collector of FIX market data updates and the channel to the FIX thread, if FIX is enabled.
     fix: Option<(UpdateCollector, UpdateSender)>,
     sessions: Option<SessionSender>,
     candles: CandleStore,
@@ -47,9 +51,9 @@ pub struct PublisherNode {
     checksums: Checksums,
     loggers: Vec<Peer>,
     limits: market::Limits,
-    /// `None` while one is read.
+    /// Temporarily `None` while a checkpoint is being loaded.
     checkpoints: Option<Checkpoints>,
-    /// The directory of its files.
+    /// The node's data directory.
     data: PathBuf,
     /// The last applied event, and its time.
     position: EventPosition,
@@ -60,11 +64,11 @@ pub struct PublisherNode {
 /// Whether messages are sent. A channel must not repeat what an earlier process has sent on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PublishState {
-    /// The number of past events is not known yet.
+    /// Muted: the number of events that existed at startup is not known yet.
     Starting,
-    /// Messages up to this event may have been sent before.
+    /// Muted: an earlier process may have published the messages up to this event.
     CatchingUp(Outbound),
-    /// All messages are sent.
+    /// Caught up and publishing.
     Live,
 }
 
@@ -98,7 +102,7 @@ impl PublisherNode {
         }
     }
 
-    /// Passes the market on to the thread that serves it over FIX.
+    /// Enables FIX market data by connecting this node to the FIX thread.
     pub(crate) fn serve_fix(&mut self, sender: UpdateSender, sessions: SessionSender) {
         self.sessions = Some(sessions);
         self.fix = Some((UpdateCollector::default(), sender));
@@ -161,7 +165,7 @@ impl PublisherNode {
         Ok(())
     }
 
-    /// What checks and repairs its files.
+    /// Creates the scrubber that verifies and repairs this node's files.
     pub(crate) fn scrubber(&self, started: &Started) -> Scrubber {
         let (limits, format) = (self.limits, self.feed.format);
         Scrubber {
@@ -178,15 +182,15 @@ impl PublisherNode {
         vec![self.data.join(feed_file(self.feed.format)), self.data.join("candles")]
     }
 
-    /// Writes the last checkpoint.
+    /// Writes a final checkpoint at shutdown.
     pub fn close(mut self) {
         if let Some(checkpoints) = self.checkpoints.take() {
             checkpoints.write_last(self.position, || (self.save(), self.files()));
         }
     }
 
-    /// Starts to send once all events are applied that existed at the start. Later ones were never published
-    /// on these channels.
+    /// Unmutes the channels once every event that existed at startup has been applied. No earlier process can
+    /// have published later events on these channels.
     fn go_live_when_caught_up(&mut self, received: Received) {
         match (self.state, received) {
             (PublishState::Live, _) | (_, Received::Nobody) => return,
@@ -250,7 +254,8 @@ impl FollowerNode for PublisherNode {
             if let Some((depths, channel)) = depth {
                 channel.provide_snapshot(depths.last() + 1, now, || depths.snapshot(feed));
             }
-            // While that thread is busy, the updates stay here: the feeds never wait for it.
+            // If the FIX thread is busy, keep accumulating updates here. The multicast feeds must never wait
+            // for it.
             if let Some((updates, sender)) = fix
                 && let Ok(slot) = sender.try_reserve()
                 && let Some(batch) = updates.take(feed)
@@ -283,7 +288,7 @@ fn last_event(logger: Peer) -> Option<Outbound> {
 fn limits(configuration: &Configuration) -> market::Limits {
     let engine = &configuration.engine;
     let books = orders::Limits {
-        // One more, for an order that is just being matched.
+        // Add one slot for the incoming order that is being matched.
         open_orders: engine.resting_orders + 1,
         levels: engine.levels,
         instruments: engine.instruments,

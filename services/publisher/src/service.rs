@@ -1,5 +1,5 @@
-//! The publisher as a service of its process. One thread follows the events and publishes, one for each channel answers
-//! retransmission requests, one serves snapshots, and one the members on FIX.
+//! Starts the publisher's threads. One follows the events and publishes, one per channel serves
+//! retransmissions, one serves snapshots, and one serves FIX sessions.
 
 use crate::fix_feed::FixServer;
 use crate::node::feed_file;
@@ -14,10 +14,10 @@ use std::net::SocketAddrV4;
 use std::path::Path;
 use std::thread::JoinHandle;
 
-/// Runs a publisher until its process is asked to stop.
+/// Runs a publisher until shutdown is requested.
 ///
 /// # Errors
-/// It cannot start, or go on.
+/// The publisher cannot start, or hits a fatal error.
 pub fn run(started: &Started) -> anyhow::Result<()> {
     let Started { description: configuration, node, clock, shutdown, .. } = started;
     let (clock, data) = (*clock, configuration.data_of(node));
@@ -77,7 +77,7 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     node.thread(0).apply();
     let published = {
         let _stop = StopOnDrop(shutdown.clone());
-        // The status is sent while a checkpoint is read.
+        // Start the status thread first, so that the node reports its status while it loads a checkpoint.
         let progress = Progress::default();
         StatusThread::start(started, &progress).and_then(|status| {
             let position = publisher.begin();

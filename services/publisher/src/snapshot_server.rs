@@ -1,5 +1,6 @@
-//! Snapshots of a feed for consumers that join late. They are sent over TCP, one for each connection, as Nasdaq's GLIMPSE
-//! does. A snapshot is taken between two batches of events, at most once a second, and shared by all clients.
+//! Snapshots of a feed for consumers that join late. They are sent over TCP, one for each connection, as
+//! Nasdaq's GLIMPSE does. A snapshot is taken between two batches of events, at most once a second, and
+//! shared by all clients.
 
 use crate::blocks::Blocks;
 use crate::soup::{self, Login, LoginReject};
@@ -15,7 +16,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 use wire::Nanos;
 
-/// The most connections at a time.
+/// The maximum number of concurrent connections.
 const MAX_CONNECTIONS: usize = 64;
 /// How long a client may take for its login, or to receive the next part.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -93,14 +94,15 @@ impl SnapshotServer {
     }
 }
 
-/// Logs that files or threads have run out. Such a failure passes, and the feed continues.
+/// Rate-limits warnings about running out of file descriptors or threads. Such failures are transient and do
+/// not stop the feed.
 struct AcceptFailures {
     clock: Clock,
     logged_at: Option<Nanos>,
 }
 
 impl AcceptFailures {
-    /// Logs the failure, and again if it lasts.
+    /// Logs the failure at most once per `LOG_INTERVAL`.
     fn log(&mut self, error: &io::Error) {
         let now = self.clock.now();
         if self.logged_at.is_none_or(|logged_at| now.since(logged_at) >= LOG_INTERVAL) {
@@ -132,16 +134,18 @@ fn serve(mut stream: TcpStream, sources: &[(StreamKind, SnapshotHandover)], cloc
         }
         stream.write_all(chunk)?;
     }
-    // Closing with unread input would discard data on its way, so the client closes first.
+    // Drain input until the client closes. Closing with unread input would reset the connection and discard
+    // data in flight.
     stream.shutdown(std::net::Shutdown::Write)?;
     io::copy(&mut stream.take(WRITE_LEN as u64), &mut io::sink()).map(|_| ())
 }
 
-/// How long a snapshot is reused. Clients request the messages since then like any other lost ones.
+/// How long a snapshot is reused. Clients recover the messages published since then through normal
+/// retransmission.
 const MAX_AGE: Nanos = Nanos::SECOND;
 
-/// The state of a feed as SoupBinTCP packets: the messages that build the present book, and the number of the
-/// next one.
+/// A feed's state, encoded as SoupBinTCP packets: the messages that rebuild the current books, followed by
+/// the next sequence number.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     session: [u8; SESSION_LEN],
@@ -161,13 +165,13 @@ impl Snapshot {
         Self { session, taken: now, packets }
     }
 
-    /// Its session.
+    /// The MoldUDP64 session that the snapshot belongs to.
     #[must_use]
     pub fn session(&self) -> &[u8; SESSION_LEN] {
         &self.session
     }
 
-    /// All bytes that follow the acceptance of the login.
+    /// The packets to send after Login Accepted.
     #[must_use]
     pub fn packets(&self) -> &[u8] {
         &self.packets

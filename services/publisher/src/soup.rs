@@ -10,7 +10,7 @@ use std::io::{self, Read};
 
 /// The length of a session name.
 pub const SESSION_LEN: usize = 10;
-/// The length of a number in digits.
+/// The width of a sequence number field, in ASCII digits.
 pub const NUMBER_LEN: usize = 20;
 /// The length of a login request: user (6), password (10), session, next message number.
 const LOGIN_LEN: usize = 6 + 10 + SESSION_LEN + NUMBER_LEN;
@@ -18,7 +18,7 @@ const LOGIN_LEN: usize = 6 + 10 + SESSION_LEN + NUMBER_LEN;
 /// A login request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Login {
-    /// The requested session; blank for the present one.
+    /// The requested session, or blanks for the current one.
     pub session: [u8; SESSION_LEN],
 }
 
@@ -31,10 +31,10 @@ pub enum LoginReject {
 }
 
 impl Login {
-    /// Reads the first packet of a client.
+    /// Reads a client's first packet, which must be a login request.
     ///
     /// # Errors
-    /// The connection's, or [`io::ErrorKind::InvalidData`] for another packet.
+    /// The read fails, or the packet is of another type ([`io::ErrorKind::InvalidData`]).
     pub fn read(from: &mut impl Read) -> io::Result<Self> {
         let mut bytes = [0; 2 + 1 + LOGIN_LEN];
         from.read_exact(&mut bytes)?;
@@ -49,7 +49,7 @@ impl Login {
         Ok(Self { session: *session })
     }
 
-    /// Whether it asks for this session, or for any.
+    /// Whether the login names `session` or leaves the session blank.
     #[must_use]
     pub fn wants(&self, session: &[u8; SESSION_LEN]) -> bool {
         self.session.trim_ascii().is_empty() || self.session.trim_ascii() == session.trim_ascii()

@@ -1,4 +1,5 @@
-//! Which orders the feed displays, and the messages for changes.
+//! Tracks which orders the feed displays, and emits the messages that add, execute, reduce, replace and
+//! delete them.
 
 use super::{FIRST_FEED_REFERENCE, Feed, letter};
 use crate::itch::{
@@ -19,13 +20,13 @@ pub(crate) struct DisplayedOrder {
 /// The order reference under which an order will appear.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ReferenceKind {
-    /// The order id. The order appears for the first time.
+    /// Use the exchange's order id, because the order is being displayed for the first time.
     OrderId,
     /// A new reference, because the order was displayed before, or was not displayed on entry.
     Assigned,
 }
 
-/// The fields of an order for its messages.
+/// An order's fields, converted to the feed's format.
 struct DisplayFields {
     locate: u16,
     stock: Stock,
@@ -62,7 +63,7 @@ impl Feed {
         self.to_display_in = instrument;
     }
 
-    /// Displays the noted orders if the command is complete.
+    /// Publishes the orders queued by `display_later`, once the current command has completed.
     pub(super) fn display_settled(&mut self) {
         let (instrument, books) = (self.to_display_in, self.market.books());
         if self.to_display.is_empty() || !books.is_settled(instrument) {
@@ -97,7 +98,7 @@ impl Feed {
         self.displayed.insert(order, DisplayedOrder { reference, shares });
     }
 
-    /// An order left the book for another reason than a fill.
+    /// Removes an order from the feed when it leaves the book other than by a fill.
     pub(super) fn delete(&mut self, order: OrderId, instrument: InstrumentId) {
         self.to_display.remove(&order);
         if let Some(DisplayedOrder { reference, .. }) = self.displayed.remove(&order) {
@@ -105,7 +106,7 @@ impl Feed {
         }
     }
 
-    /// An order keeps its priority and may display less.
+    /// Publishes any decrease in the displayed quantity of an order that keeps its priority.
     pub(super) fn reduce(&mut self, order: OrderId, instrument: InstrumentId) {
         let Some(DisplayedOrder { reference, shares }) = self.displayed.get(&order).copied() else { return };
         let Some(now) = self.display(order) else { return self.delete(order, instrument) };
@@ -116,7 +117,8 @@ impl Feed {
         }
     }
 
-    /// A replaced order lost its priority. If it matches first, it is displayed again afterwards.
+    /// Publishes a replace that loses priority. If the new order trades before resting, the old one is
+    /// deleted now and the remainder is added afterwards.
     pub(super) fn replace(&mut self, order: OrderId, instrument: InstrumentId, in_book: bool) {
         let is_complete = in_book && self.market.books().is_settled(instrument);
         if is_complete
@@ -140,7 +142,8 @@ impl Feed {
         }
     }
 
-    /// A resting order was filled at its price. Quantity beyond the displayed one is reported as a trade.
+    /// Publishes a fill of a resting order. The displayed part becomes an Order Executed message, and any
+    /// hidden part a Trade message.
     pub(super) fn fill_in_book(&mut self, fill: &Filled) {
         let (order, terms, qty, trade) = (fill.order.order, fill.order.terms, fill.last_qty, fill.trade);
         let instrument = terms.instrument;
@@ -158,7 +161,7 @@ impl Feed {
                 self.displayed.insert(order, DisplayedOrder { reference, shares: shares - executed });
             } else {
                 self.displayed.remove(&order);
-                // An iceberg displays its next part.
+                // If the order is an iceberg, display its next slice once the command completes.
                 self.display_later(order, instrument, ReferenceKind::Assigned);
             }
         }
@@ -167,7 +170,8 @@ impl Feed {
         }
     }
 
-    /// An order was filled in an auction. The auction's volume is reported as a whole, so these messages are not printable.
+    /// Publishes an auction fill. Its executions are marked non-printable, because the Cross Trade message
+    /// already reports the auction's total volume.
     pub(super) fn fill_in_auction(&mut self, fill: &Filled) {
         let sizes_trades = self.market.books().rules().sizes_auction_trades();
         let executed = self.reduce_in_auction(fill, if sizes_trades { fill.last_qty } else { Qty(u64::MAX) });
@@ -176,19 +180,21 @@ impl Feed {
         }
     }
 
-    /// Reduces the displayed quantity of the order. Returns how much of that is shown as executed, which is at most `most`.
+    /// Reduces an order's displayed quantity after an auction fill. Up to `most` of the reduction is
+    /// published as executed and the rest as cancelled. Returns the executed quantity.
     fn reduce_in_auction(&mut self, fill: &Filled, most: Qty) -> u64 {
         let (order, instrument) = (fill.order.order, fill.order.terms.instrument);
         let Some(was) = self.displayed.get(&order).copied() else { return 0 };
         let (reference, shares) = (was.reference, was.shares);
         let now = self.display(order).map_or(0, |now| now.shares);
-        // An iceberg that had displayed part of its display quantity now displays all of it again. No message
-        // can increase an order.
+        // An auction can replenish a partly consumed iceberg slice. ITCH cannot increase an order, so remove
+        // it completely and add it again.
         let grows = now > shares;
         let less = if grows { shares } else { shares - now };
         let Some(listing) = self.listings.get(&instrument).filter(|_| less > 0) else { return 0 };
         let (locate, price) = (listing.locate, listing.scaled(fill.last_price));
-        // If the price of the auction does not fit the field, the change of the book can still be reported.
+        // If the auction price does not fit the field, publish the whole reduction as a cancel, so that
+        // consumers' books stay correct.
         let executed = price.map_or(0, |price| {
             self.print_unprintable(locate, (reference, less.min(most.0)), (fill.trade, price));
             less.min(most.0)
@@ -207,8 +213,9 @@ impl Feed {
         executed
     }
 
-    /// Gives the quantity of a trade whose buyer has not displayed it, so that a reader knows what a bust takes back. Only an order
-    /// can be executed without counting for the volume, so one is added for this.
+    /// Publishes the size of an auction trade that the buy order did not fully display, so that consumers
+    /// know how much a bust reverses. Only an order execution can be non-printable, so this adds a synthetic
+    /// order and executes it immediately.
     fn execute_hidden(&mut self, fill: &Filled) {
         let Some(listing) = self.listings.get_mut(&{ fill.order.terms.instrument }) else { return };
         let Some(price) = listing.scaled(fill.last_price) else { return };

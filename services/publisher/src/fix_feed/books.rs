@@ -1,4 +1,5 @@
-//! The FIX thread's copy of the public market. Snapshots are made from it, so no request reaches the publishing thread.
+//! The FIX thread's copy of the public market. Snapshots are made from it, so no request reaches the
+//! publishing thread.
 
 use super::updates::{Level, Status, Update, Updates};
 use market::{Trade, TradeStatus};
@@ -6,7 +7,7 @@ use std::collections::BTreeMap;
 use wire::terms::Side;
 use wire::{InstrumentId, Nanos, Price};
 
-/// The sides in the order in which arrays have them.
+/// The order of per-side arrays: bids at index 0, offers at index 1.
 pub(super) const SIDES: [Side; 2] = [Side::Buy, Side::Sell];
 
 /// A key that sorts the best price first.
@@ -14,13 +15,13 @@ pub(super) fn rank(side: Side, price: Price) -> i64 {
     if side == Side::Buy { -price.0 } else { price.0 }
 }
 
-/// One instrument.
+/// One instrument's trading status, price levels and last trade.
 #[derive(Clone, Debug)]
 pub(super) struct Book {
     pub(super) status: Status,
     /// When the status last changed, as far as this process has seen it.
     pub(super) status_at: Nanos,
-    /// By [`rank`].
+    /// The bid and offer levels, keyed by [`rank`] so that the best price comes first.
     pub(super) sides: [BTreeMap<i64, Level>; 2],
     pub(super) last_trade: Option<Trade>,
 }
@@ -28,7 +29,8 @@ pub(super) struct Book {
 /// What has changed in one instrument.
 #[derive(Debug, Default)]
 pub(super) struct BookChanges {
-    /// The levels that were touched, by [`rank`], as they were before.
+    /// The previous value of each modified level, keyed by [`rank`]. `None` means that the level did not
+    /// exist.
     pub(super) before: [BTreeMap<i64, Option<Level>>; 2],
     pub(super) trades: Vec<Trade>,
     pub(super) has_new_status: bool,
@@ -37,7 +39,7 @@ pub(super) struct BookChanges {
 /// What has changed since members were last informed.
 #[derive(Debug, Default)]
 pub struct Changes {
-    /// Updates were dropped, so subscribers lack something.
+    /// Whether updates were dropped, leaving subscribers with an incomplete view.
     pub(super) has_gap: bool,
     pub(super) books: BTreeMap<InstrumentId, BookChanges>,
 }
@@ -52,8 +54,8 @@ pub struct PublicBooks {
 }
 
 impl PublicBooks {
-    /// Applies updates, and calls `inform` after each step. A step ends with a change of status, which so keeps its place among the
-    /// trades.
+    /// Applies `updates` and passes the accumulated changes to `inform`. Each status change is flushed
+    /// immediately, so that it stays in order with the trades around it.
     pub fn apply(&mut self, updates: Updates, mut inform: impl FnMut(&Self, &Changes)) {
         if updates.is_whole {
             *self = Self { is_current: true, ..Self::default() };

@@ -1,4 +1,5 @@
-//! One member's FIX session with its subscriptions, from its first message to its disconnection. Time and bytes are inputs.
+//! One member's FIX market data session and its subscriptions. It does no I/O: the caller supplies the time
+//! and the received bytes.
 
 use super::books::{Book, Changes, PublicBooks};
 use super::messages;
@@ -11,9 +12,9 @@ use node::TokenBucket;
 use std::collections::BTreeMap;
 use wire::{InstrumentId, Nanos};
 
-/// The most subscriptions to books of one session. Each symbol of a request is one.
+/// The maximum number of book subscriptions per session. Each symbol in a request counts as one.
 const MAX_SUBSCRIPTIONS: usize = 10_000;
-/// The most entries of one incremental refresh.
+/// The maximum number of entries in one incremental refresh message.
 const MAX_ENTRIES: usize = 200;
 /// BusinessRejectReason(380): other.
 const OTHER: u64 = 0;
@@ -21,16 +22,17 @@ const OTHER: u64 = 0;
 /// The limits of a member's session.
 #[derive(Clone, Copy, Debug)]
 pub struct MemberLimits {
-    /// Bytes that may wait for the member before it is logged out.
+    /// The maximum backlog of unsent bytes before the member is logged out as a slow consumer.
     pub unsent_bytes: usize,
-    /// Symbols that it may request in a second; 0: no limit.
+    /// The number of symbols that the member may request per second, or 0 for no limit.
     pub rate: u32,
 }
 
 /// A member's session.
 #[derive(Debug)]
 pub struct Member {
-    /// Its outbox keeps nothing: old market data is of no use, so a ResendRequest gets a gap fill and new snapshots.
+    /// Sent messages are not stored. Stale market data is useless, so a ResendRequest is answered with a gap
+    /// fill and fresh snapshots.
     session: Session<MemoryOutbox>,
     limits: MemberLimits,
     quota: TokenBucket,
@@ -45,7 +47,8 @@ pub struct Member {
 }
 
 impl Member {
-    /// A member that has connected, and has proved its CompID if that is required. Its Logon comes with the first bytes.
+    /// Creates the session for a connection that has passed any required authentication. The caller then
+    /// feeds it the Logon as its first bytes.
     #[must_use]
     pub fn new(now: Nanos, config: Config, limits: MemberLimits) -> Self {
         let mut session = Session::new(config, MemoryOutbox::default());
@@ -74,7 +77,7 @@ impl Member {
         }
     }
 
-    /// Does what is due, such as a heartbeat. It may be called too early.
+    /// Runs any timers that are due, such as the heartbeat. Calling it early is harmless.
     pub fn handle_timeout(&mut self, now: Nanos, books: &PublicBooks) {
         self.session.handle_timeout(now);
         self.poll(now, books);
@@ -149,7 +152,8 @@ impl Member {
         !self.unsent.is_empty() || self.ended.is_some()
     }
 
-    /// Whether more waits for the member than may. Its connection is then not read, so that no further answers pile up.
+    /// Whether the unsent backlog exceeds its limit. The server then stops reading from the connection, so
+    /// that no more responses accumulate.
     #[must_use]
     pub fn is_slow(&self) -> bool {
         self.unsent.len() > self.limits.unsent_bytes
@@ -161,7 +165,8 @@ impl Member {
         self.session.is_logged_on()
     }
 
-    /// Why the connection is to be closed after the last output, if it is.
+    /// The reason for disconnecting, once the session has ended. The caller should send the remaining output
+    /// and then close the connection.
     #[must_use]
     pub fn ended(&self) -> Option<DisconnectReason> {
         self.ended
@@ -227,7 +232,8 @@ impl Member {
         }
     }
 
-    /// Counts a request for this many symbols. The error says why it cannot be served now.
+    /// Charges a request for `symbols` symbols against the rate limit. Fails with the rejection text if the
+    /// member is over that limit or is a slow consumer.
     fn admit(&mut self, now: Nanos, symbols: usize) -> Result<(), String> {
         let rate = self.limits.rate;
         if self.is_slow() {
@@ -242,7 +248,8 @@ impl Member {
         }
     }
 
-    /// Sends a snapshot of each book, and subscribes if that is requested. A request that is rejected has no effect.
+    /// Sends a snapshot of each book, and subscribes if that is requested. A request that is rejected has no
+    /// effect.
     fn send_books(
         &mut self,
         now: Nanos,
@@ -338,7 +345,7 @@ impl Member {
         }
     }
 
-    /// Sends the present state of all subscriptions, after a gap fill has skipped messages.
+    /// Resends the current state of every subscription, to make up for messages skipped by a gap fill.
     fn send_all_again(&mut self, now: Nanos, books: &PublicBooks) {
         if self.admit(now, self.subscription_count + self.statuses.len()).is_err() {
             return self.log_out(now, books, "the snapshots that replace the missed messages exceed the limits: log on and subscribe again");

@@ -1,4 +1,5 @@
-//! Writes the bodies of W, X, Y and f. The fields of a group's entry stand in the order of the standard, which is the same in FIX 4.2
+//! Encodes the bodies of FIX market data messages: snapshots (W), incremental refreshes (X), request rejects
+//! (Y) and security status (f). Repeating groups use the standard's field order, which is the same in FIX 4.2
 //! and 4.4.
 
 use super::books::{Book, SIDES};
@@ -120,7 +121,8 @@ pub(super) fn reject(fields: &mut Fields<'_>, id: &[u8], Rejection(code, text): 
 pub(super) fn status(fields: &mut Fields<'_>, version: Version, id: &[u8], book: &Book, is_update: bool) {
     let status = &book.status;
     let is_fix44 = version == Version::Fix44;
-    // FIX 4.2 has no values for a pre-open or an opening rotation, so each of its calls is a price indication.
+    // FIX 4.2 has no SecurityTradingStatus(326) for pre-open or opening rotation, so it reports all auction
+    // phases as 5 (price indication).
     let (code, name) = match status.phase {
         Phase::Closed => (18, "closed"),
         Phase::PreOpen => (if is_fix44 { 21 } else { 5 }, "pre-open"),
@@ -131,9 +133,9 @@ pub(super) fn status(fields: &mut Fields<'_>, version: Version, id: &[u8], book:
     };
     let (code, name) = match status.call.map_or(CallCause::Phase, |call| call.cause) {
         CallCause::Phase => (code, name),
-        // Trading range indication.
+        // SecurityTradingStatus(326) 6 means "trading range indication".
         CallCause::VolatilityInterruption => (6, CallReason::VolatilityInterruption.text()),
-        // Opening delay.
+        // SecurityTradingStatus(326) 1 means "opening delay".
         CallCause::PriceExtension => (1, CallReason::PriceExtension.text()),
         CallCause::MarketOrderExtension => (1, CallReason::MarketOrderExtension.text()),
     };
@@ -144,7 +146,7 @@ pub(super) fn status(fields: &mut Fields<'_>, version: Version, id: &[u8], book:
     if let Some(call) = status.call.filter(|call| call.price != Price(0)) {
         fields.decimal(tags::BUY_VOLUME, call.bid.0, status.quantity_decimals);
         fields.decimal(tags::SELL_VOLUME, call.offered.0, status.quantity_decimals);
-        // An indication is a range, here of one price.
+        // FIX expresses an indicative price as a range, so send the same price as both bounds.
         fields.decimal(tags::HIGH_PX, call.price.0, status.price_decimals);
         fields.decimal(tags::LOW_PX, call.price.0, status.price_decimals);
     }

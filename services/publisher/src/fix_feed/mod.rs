@@ -1,20 +1,21 @@
-//! Market data over FIX: books by price, trades and trading status.
+//! Market data over FIX: price-level books, trades and trading status.
 //!
 //! | file | job |
 //! |---|---|
-//! | `updates` | on the publishing thread: collects what the events change |
-//! | `books` | the FIX thread's copy of the market, which these updates keep current |
-//! | `requests`, `messages` | reads V and e; writes W, X, Y and f |
-//! | `subscription` | what one subscriber has of one book, and what it must be sent |
+//! | `updates` | collects market changes on the publishing thread |
+//! | `books` | the FIX thread's copy of the market, maintained from those changes |
+//! | `requests`, `messages` | parses message types V and e; encodes W, X, Y and f |
+//! | `subscription` | computes the refresh for one subscriber to one book |
 //! | `member` | one member's FIX session |
-//! | `sessions` | the sessions that operators have created |
-//! | `server` | sockets, TLS and timers. Logons take the same path as at a gateway |
+//! | `sessions` | learns from the log which sessions operators have created |
+//! | `server` | sockets, TLS and timers. Logons are authenticated by the gateway's code |
 //!
 //! # Invariants
 //!
-//! - The publishing thread never waits for the FIX thread, and that thread never waits for a member.
-//! - A subscriber gets every trade and every status, or a Logout. Changes of a level between two messages are merged.
-//! - Nothing here is stored: a session and its subscriptions end with their connection.
+//! - The publishing thread never waits for the FIX thread, and the FIX thread never waits for a member.
+//! - A subscriber either receives every trade and status change, or is logged out. Changes to a price level
+//!   may be conflated.
+//! - Nothing is persisted: a session and its subscriptions end with the connection.
 
 mod books;
 mod member;

@@ -4,9 +4,9 @@ use fix::error::Excerpt;
 use fix::tags::{self, msg_type};
 use fix::{FieldError, Message, Version};
 
-/// The most levels of a side that can be requested, other than all of them.
+/// The largest MarketDepth(264) accepted. A depth of 0 still requests the full book.
 const MAX_DEPTH: u64 = 100;
-/// The longest MDReqID(262) or SecurityStatusReqID(324), which each update repeats.
+/// The maximum length of an MDReqID(262) or SecurityStatusReqID(324), which is echoed in every update.
 const MAX_ID_LEN: usize = 64;
 
 /// SubscriptionRequestType(263).
@@ -20,12 +20,12 @@ pub(super) enum Action {
 /// The part of a book that a member wants.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Scope {
-    /// Levels of each side; `None`: all.
+    /// The number of levels per side, or `None` for the full book.
     pub(super) depth: Option<usize>,
-    /// Whether it wants bids, and offers.
+    /// Whether bids (index 0) and offers (index 1) are requested.
     pub(super) sides: [bool; 2],
     pub(super) trades: bool,
-    /// Changes are sent as X, not as another W.
+    /// Whether changes are sent as incremental refreshes (X) instead of full snapshots (W).
     pub(super) is_incremental: bool,
 }
 
@@ -66,7 +66,7 @@ pub(super) enum Request {
         action: Action,
         symbol: Vec<u8>,
     },
-    /// Its id, in this field, is too long.
+    /// The request's id exceeds `MAX_ID_LEN`. The error identifies the field.
     LongId(FieldError),
     Malformed(FieldError),
     Unsupported,
@@ -101,7 +101,7 @@ impl Request {
     }
 }
 
-/// The remedy for [`Request::LongId`].
+/// The rejection text for [`Request::LongId`].
 pub(super) fn id_rule() -> String {
     format!("an id has at most {MAX_ID_LEN} bytes")
 }

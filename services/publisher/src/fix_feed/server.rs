@@ -27,13 +27,13 @@ use zeroize::Zeroizing;
 
 /// How often the thread checks whether to stop, and the pause after a failure to accept.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Time for a member to read its last messages.
+/// How long a closing connection waits for the member to read its final messages.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for the members' answers to the Logout of a shutdown.
+/// How long shutdown waits for members to confirm the Logout.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(500);
-/// Bytes of one read.
+/// The size of a connection's read buffer.
 const READ_BYTES: usize = 4 << 10;
-/// The most files and sockets that a publisher opens beside its members' connections.
+/// The file descriptors reserved for the publisher's own files and sockets, on top of members' connections.
 const MAX_OWN_FILES: usize = 1_024;
 
 /// The publishing thread's end of the channel to the FIX thread.
@@ -43,19 +43,19 @@ trait Stream: AsyncRead + AsyncWrite + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin> Stream for T {}
 
-/// The server before its thread runs.
+/// The FIX market data server, with its listeners bound but its thread not yet running.
 pub(crate) struct FixServer {
     listeners: Vec<(std::net::TcpListener, Option<TlsIdentity>)>,
     updates: mpsc::Receiver<Updates>,
     sessions: mpsc::UnboundedReceiver<CreatedSession>,
     configuration: Configuration,
     passwords: Option<PasswordThread>,
-    /// A password was checked.
+    /// Notified when the password thread completes a check.
     checked: Arc<Notify>,
     clock: Clock,
 }
 
-/// What the tasks share. No borrow lasts over an `await`.
+/// The state shared by the FIX thread's tasks. No `RefCell` borrow may be held across an `await`.
 struct Shared {
     configuration: Configuration,
     passwords: Option<RefCell<PasswordThread>>,
@@ -72,9 +72,9 @@ struct Shared {
 struct Connection {
     address: IpAddr,
     task: AbortHandle,
-    /// Tells the task who has connected.
+    /// Delivers the peer's identity to the connection's task once its Logon has been checked.
     identified: Option<oneshot::Sender<IdentifiedConnection>>,
-    /// `None` until then.
+    /// The member's session, or `None` until the peer has been identified.
     session: Option<Rc<MemberSession>>,
 }
 
@@ -86,7 +86,7 @@ struct MemberSession {
 }
 
 impl FixServer {
-    /// Opens the publisher's addresses for FIX; `None` if it has none.
+    /// Binds the publisher's FIX listeners, or returns `None` if none are configured.
     pub(crate) fn open(started: &Started) -> anyhow::Result<Option<(Self, UpdateSender, SessionSender)>> {
         let Started { description: configuration, node, clock, .. } = started;
         let (settings, fix) = (configuration.publisher_settings(node), &configuration.fix);
@@ -155,7 +155,8 @@ impl FixServer {
             }
             while !shutdown.requested() {
                 tokio::select! {
-                    // Logons are accepted from the first updates on, so the passwords before them must be known by then.
+                    // Drain session changes before market updates. The first update enables logons, so all
+                    // earlier password changes must have been applied by then.
                     biased;
                     Some(created) = sessions.recv() => shared.handle_created(created),
                     updates = updates.recv() => match updates {
@@ -166,7 +167,7 @@ impl FixServer {
                     () = sleep(POLL_INTERVAL) => {}
                 }
                 shared.poll_logons();
-                // The connections send what they have got before more is added.
+                // Yield so that the connection tasks can send their output before more is queued.
                 tokio::task::yield_now().await;
             }
             shared.log_out(|_| true, "the publisher is shutting down: log on at another one");
@@ -193,7 +194,8 @@ impl Shared {
         self.each_member(is_meant, |member| member.log_out(self.clock.now(), &self.books.borrow(), text));
     }
 
-    /// Works on the members with certain CompIDs, and wakes their connections.
+    /// Calls `work` on each member whose CompID satisfies `is_meant`, and wakes the connections that then
+    /// have output.
     fn each_member(&self, is_meant: impl Fn(&str) -> bool, mut work: impl FnMut(&mut Member)) {
         let connections = self.connections.borrow();
         let sessions = connections.values().filter_map(|connection| connection.session.as_ref());
@@ -210,7 +212,8 @@ impl Shared {
         self.refusals.borrow_mut().log_refusal(self.clock.now(), refusal, from, comp_id);
     }
 
-    /// Adds a session of the log, or takes its new password.
+    /// Registers a session that an operator created through the log, or applies its new password and logs it
+    /// out.
     fn handle_created(&self, CreatedSession { comp_id, login, is_earlier }: CreatedSession) {
         let is_configured = self.configuration.sessions.iter().any(|entry| entry.comp_id == comp_id);
         if is_configured || is_earlier && self.created.borrow().contains_key(&comp_id) {
@@ -240,7 +243,8 @@ impl Shared {
         }
     }
 
-    /// Has passwords checked, and closes the connections that are refused or late.
+    /// Collects finished password checks, submits pending ones, and closes connections whose logon was
+    /// rejected or timed out.
     fn poll_logons(&self) {
         let (now, mut logons) = (self.clock.now(), self.logons.borrow_mut());
         if let Some(mut passwords) = self.passwords.as_ref().map(RefCell::borrow_mut) {
@@ -258,7 +262,8 @@ impl Shared {
         }
     }
 
-    /// Creates a member from its Logon, if its session is known. A session has one connection, so an accepted Logon ends an earlier one.
+    /// Creates a member from its Logon if the CompID is known. A session may have only one connection, so an
+    /// accepted Logon logs out the previous one.
     fn log_on(
         &self,
         number: ConnectionId,
@@ -266,13 +271,14 @@ impl Shared {
     ) -> Result<Rc<MemberSession>, ConnectionRefusal> {
         let (fix, now) = (&self.configuration.fix, self.clock.now());
         let IdentifiedConnection { comp_id, received: logon, .. } = identified;
-        // Market data has no binary protocol.
+        // Accept only FIX logons, because market data is not offered over the binary protocol.
         if !logon.starts_with(b"8=") {
             return Err(ConnectionRefusal::NotLogon);
         }
         let comp_id = String::from_utf8(comp_id.clone()).map_err(|_| ConnectionRefusal::UnknownCompId)?;
         let configured = self.configuration.sessions.iter().find(|entry| entry.comp_id == comp_id);
-        // A session may have been created since its Logon was let through without a password.
+        // Require authentication for operator-created sessions. This Logon may have been admitted without a
+        // password just before the session was created.
         let created = self.created.borrow().get(&comp_id).copied().filter(|_| identified.is_authenticated);
         let created = created.map(|version| (version, self.configuration.extensions.created_sessions.0));
         let (version, limits) = configured
@@ -349,7 +355,8 @@ async fn accept(shared: Rc<Shared>, listener: TcpListener, tls: Option<TlsIdenti
     }
 }
 
-/// Finds out who has connected, and hands the Logon to its session. A peer that fails learns nothing; the log has the reason.
+/// Performs the TLS handshake and authentication, then passes the Logon to a new session. The reason for a
+/// failure is logged but not revealed to the peer.
 async fn identify(
     shared: &Shared,
     (number, address): (ConnectionId, IpAddr),
@@ -374,7 +381,7 @@ async fn identify(
     let mut bytes = Zeroizing::new(vec![0; READ_BYTES]);
     let identified = loop {
         tokio::select! {
-            // Once it is identified, further bytes belong to the session.
+            // Check for identification before reading, because any later bytes belong to the FIX session.
             biased;
             identified = &mut identified => break identified.ok()?,
             read = stream.read(&mut bytes) => {
@@ -389,7 +396,7 @@ async fn identify(
     Some((stream, session.inspect_err(|refusal| shared.refuse(*refusal, address, &identified.comp_id)).ok()?))
 }
 
-/// Carries bytes between a connection and its member until the session ends.
+/// Runs a connection's read, write and timer loop until its FIX session ends.
 async fn exchange(
     shared: &Shared,
     stream: Box<dyn Stream>,
@@ -411,14 +418,15 @@ async fn exchange(
             let close = async {
                 writer.write_all(&sending[sent..]).await?;
                 writer.shutdown().await?;
-                // Closing with unread input would discard the bytes in flight, so the member closes first.
+                // Drain input until the member closes. Closing with unread input would reset the connection
+                // and discard our last messages.
                 tokio::io::copy(&mut reader, &mut tokio::io::sink()).await
             };
             let _ = timeout(CLOSE_TIMEOUT, close).await;
             return Ok(why);
         }
         let wait = Duration::from_nanos(deadline.map_or(0, |deadline| deadline.since(shared.clock.now()).0));
-        // TLS keeps what the socket has not accepted, until it is flushed.
+        // Flush after the last write, because TLS buffers whatever the socket did not accept.
         let write = async {
             if sent < sending.len() {
                 writer.write(&sending[sent..]).await.map(Some)

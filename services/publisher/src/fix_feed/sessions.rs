@@ -1,4 +1,5 @@
-//! The sessions that operators have created, from the log to the FIX thread.
+//! Tells the FIX thread about sessions that operators have created through the log, and about their
+//! passwords.
 
 use node::Shutdown;
 use seal::Peer;
@@ -11,16 +12,17 @@ use wire::{Attachments, CompId, EventData, Outbound};
 /// The pause before the loggers are asked again.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What the log says about a session.
+/// The CompID and login settings of an operator-created session.
 #[derive(Debug)]
 pub(super) struct CreatedSession {
     pub(super) comp_id: String,
     pub(super) login: SessionLogin,
-    /// It was read from a logger, and counts only if no event about this session was followed.
+    /// Whether this record was backfilled from a logger at startup. It is then ignored if a live event has
+    /// already defined the session.
     pub(super) is_earlier: bool,
 }
 
-/// The way to the FIX thread. That ends only with the process, so a failure to send needs no handling.
+/// The channel to the FIX thread. That thread exits only with the process, so send errors can be ignored.
 #[derive(Clone, Debug)]
 pub(crate) struct SessionSender(pub(super) UnboundedSender<CreatedSession>);
 
@@ -39,7 +41,8 @@ impl SessionSender {
         }
     }
 
-    /// Passes on the sessions that were created up to a checkpoint, which does not hold them. This waits until a logger answers.
+    /// Backfills the sessions created up to `checkpoint`, because checkpoints do not store them. Blocks until
+    /// a logger supplies them or the process shuts down.
     pub(crate) fn send_earlier(&self, loggers: &[Peer], checkpoint: Outbound, shutdown: &Shutdown) {
         for logger in loggers.iter().cycle().take_while(|_| !shutdown.requested()) {
             let mut found = BTreeMap::new();

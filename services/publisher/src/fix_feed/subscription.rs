@@ -1,4 +1,4 @@
-//! One subscription to one book: what its subscriber has, and what it must be sent after a change.
+//! Tracks one subscriber's view of one book, and computes the refresh to send after a change.
 
 use super::books::{Book, BookChanges, SIDES, rank};
 use super::messages::{Entry, UpdateAction};
@@ -7,13 +7,14 @@ use super::updates::Level;
 use market::Trade;
 use wire::terms::Side;
 
-/// A subscription.
+/// One member's subscription to one instrument.
 #[derive(Debug)]
 pub(super) struct Subscription {
     /// MDReqID(262).
     pub(super) id: Vec<u8>,
     pub(super) scope: Scope,
-    /// The levels that the subscriber has, best first. Empty for the full book, which is as it was before the last changes.
+    /// The levels last sent to the subscriber, best first. Empty for a full-book subscription, which is
+    /// diffed against `BookChanges::before` instead.
     levels: [Vec<Level>; 2],
     last_trade: Option<Trade>,
 }
@@ -22,12 +23,12 @@ pub(super) struct Subscription {
 pub(super) enum Refresh {
     /// A snapshot.
     Full,
-    /// These entries, if there are any.
+    /// An incremental refresh with these entries. Nothing is sent if there are none.
     Incremental(Vec<Entry>),
 }
 
 impl Scope {
-    /// The requested levels of the side with this index, best first.
+    /// The requested levels of side `at` (0 for bids, 1 for offers), best first.
     pub(super) fn levels<'a>(
         &self,
         book: &'a Book,
@@ -39,18 +40,19 @@ impl Scope {
 }
 
 impl Subscription {
-    /// A subscription whose subscriber has a snapshot of the book.
+    /// Creates a subscription for a member that has just been sent a snapshot of `book`.
     pub(super) fn new(id: Vec<u8>, scope: Scope, book: &Book) -> Self {
         let levels = [0, 1].map(|at| scope.depth.map_or_else(Vec::new, |_| scope.levels(book, at).collect()));
         Self { id, scope, levels, last_trade: book.last_trade }
     }
 
-    /// What brings the subscriber up to date with these changes.
+    /// Computes the refresh that brings the subscriber up to date with `changes`, and records it as sent.
     pub(super) fn refresh(&mut self, book: &Book, changes: &BookChanges) -> Refresh {
         let scope = self.scope;
         let trades = changes.trades.iter().filter(|_| scope.trades && scope.is_incremental);
         let mut entries: Vec<_> = trades.copied().map(Entry::Trade).collect();
-        // Deletions come first, so that a book that is applied entry by entry neither crosses nor exceeds its depth.
+        // Deletions come first, so that a book that is applied entry by entry neither crosses nor exceeds its
+        // depth.
         let mut others = Vec::new();
         for (at, side) in SIDES.into_iter().enumerate() {
             let touched = &changes.before[at];

@@ -1,4 +1,4 @@
-//! What the events change in the public market, collected on the publishing thread.
+//! Collects market data changes on the publishing thread, for handing to the FIX thread.
 
 use crate::Feed;
 use crate::calls::{PublicCall, moves_market_orders};
@@ -8,10 +8,11 @@ use std::collections::BTreeMap;
 use wire::terms::{Phase, Side};
 use wire::{Event, InstrumentId, Nanos, Price, Qty, Symbol};
 
-/// The most updates that wait for the FIX thread. Beyond it they are dropped, and that thread restarts with the whole market.
+/// The maximum backlog of updates for the FIX thread. On overflow the backlog is dropped and replaced by a
+/// full image of the market.
 const MAX_WAITING: usize = 1 << 19;
 
-/// A price level. One without orders is gone.
+/// A price level. `orders == 0` means that the level was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Level {
     pub(super) price: Price,
@@ -32,30 +33,33 @@ pub(super) struct Status {
 /// One change of an instrument.
 #[derive(Clone, Debug)]
 pub(super) enum Update {
-    /// It comes before any other update of the instrument.
+    /// A new trading status and its time. This is always the first update for an instrument.
     Status(Status, Nanos),
     Level(Side, Level),
-    /// All bids and all offers.
+    /// Replaces all bid and offer levels.
     Book([Vec<Level>; 2]),
     Trade(Trade),
-    /// The last trade that stands, where that does not follow from a new trade.
+    /// Sets the latest unbusted trade without announcing a new one. Used after a bust or correction, and in a
+    /// full image.
     LastTrade(Option<Trade>),
 }
 
 /// Changes of the market, in their order.
 #[derive(Clone, Debug, Default)]
 pub struct Updates {
-    /// They are the whole market, and earlier ones may have been dropped.
+    /// Whether `list` is a full image of the market. If so, earlier updates may have been dropped.
     pub(super) is_whole: bool,
     pub(super) list: Vec<(InstrumentId, Update)>,
 }
 
-/// Collects [`Updates`]. It begins when they are first taken, so a publisher that catches up does no work for it.
+/// Collects [`Updates`]. It stays idle until `take` first returns an image, so it costs nothing while the
+/// publisher catches up.
 #[derive(Debug, Default)]
 pub struct UpdateCollector {
-    /// `None`: the next updates are the whole market.
+    /// The updates not yet taken. `None` means that the next `take` must produce a full image.
     waiting: Option<Vec<(InstrumentId, Update)>>,
-    /// What the present command has changed so far: a level, or without one the whole book. It is read when the book is settled.
+    /// The price levels that the current command has modified; `None` stands for the whole book. Their values
+    /// are read once the command completes.
     touched: Vec<(InstrumentId, Option<(Side, Price)>)>,
 }
 

@@ -15,12 +15,14 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::timeout;
 
-/// Files that are written concurrently. With a distant store this takes about as long as one file.
+/// The number of concurrent uploads. With a distant store, latency dominates, so this many take about as long
+/// as one.
 const CONCURRENT_WRITES: usize = 16;
 /// The interval at which a pending request is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const POLLS_PER_SECOND: u32 = 10;
-/// Checks until the operator is told of a pending request, and until a process that is to stop abandons it.
+/// The number of polls after which a slow request is reported to the operator. During shutdown, it is
+/// abandoned after `ABANDON_AFTER_POLLS`.
 const REPORT_AFTER_POLLS: u32 = 10 * POLLS_PER_SECOND;
 const ABANDON_AFTER_POLLS: u32 = 3 * POLLS_PER_SECOND;
 
@@ -30,11 +32,11 @@ pub(crate) struct Bucket {
     files: Arc<dyn ObjectStore>,
     folder: Path,
     runtime: Runtime,
-    /// Whether the process is to stop.
+    /// Signals shutdown, after which slow requests are abandoned.
     shutdown: Shutdown,
 }
 
-/// The process is to stop, and the store does not answer.
+/// A request was abandoned because the store did not respond during shutdown.
 #[derive(Debug, thiserror::Error)]
 #[error("it does not answer, and this process is to stop")]
 struct Abandoned;
@@ -53,14 +55,15 @@ impl Bucket {
         Ok(Self { folder, ..Self::of(files)? })
     }
 
-    /// Uses a whole object store.
+    /// Wraps an open object store, using its root as the folder.
     pub(crate) fn of(files: Arc<dyn ObjectStore>) -> Result<Self, StoreError> {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(StoreError::refused("a connection", "made ready"))?;
         Ok(Self { files, folder: Path::default(), runtime, shutdown: Shutdown::default() })
     }
 
-    /// Waits for requests, and reports it when they take long.
+    /// Blocks until `requests` completes, raising a health problem if it is slow. During shutdown, gives up
+    /// after three seconds.
     fn wait<T>(
         &self,
         what: &str,

@@ -1,4 +1,4 @@
-//! The exchange's types as cells of a table.
+//! Converts the exchange's types into table cells.
 
 use crate::table::{Cell, Column, ColumnType};
 use std::fmt::{self, Debug};
@@ -11,12 +11,13 @@ use wire::{
     TradeId,
 };
 
-/// The decimals of a column of amounts: the most that a price can have. A currency can have more.
+/// The number of decimal places in an amount column. It covers every price, but a currency can have more.
 const DIGITS: u8 = 12;
 /// The largest value of a column with 38 digits.
 const MAX_UNITS: i128 = 10_i128.pow(38) - 1;
 
-/// A price, value or sum of money, with every digit. One that fits a column is in its units, so equal ones compare equal.
+/// A price, notional value or sum of money at full precision. Values that fit a column are normalised to the
+/// column's scale, so that equal values compare equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Amount {
     pub(crate) units: i128,
@@ -24,10 +25,10 @@ pub struct Amount {
 }
 
 impl Amount {
-    /// Nothing.
+    /// The amount zero.
     pub const ZERO: Self = Self::of_column(0);
 
-    /// An amount in the units of a column.
+    /// Creates an amount from a column's units of 10⁻¹².
     pub(crate) const fn of_column(units: i128) -> Self {
         Self { units, decimals: DIGITS }
     }
@@ -40,7 +41,8 @@ impl Amount {
         }
     }
 
-    /// The nearest value towards zero that a column can hold, in its units, and whether that is the amount itself.
+    /// Converts to a column's units, truncating and saturating as needed. The flag is true if the conversion
+    /// is exact.
     pub(crate) fn in_column(self) -> (i128, bool) {
         let scale = 10_i128.pow(self.decimals.abs_diff(DIGITS).into());
         if self.decimals > DIGITS {
@@ -63,7 +65,7 @@ impl Amount {
         Self::scaled(money.0, decimals)
     }
 
-    /// A sum of price times quantity. `decimals` are those of both together.
+    /// A notional value (price times quantity). `decimals` is the sum of the price and quantity decimals.
     #[must_use]
     pub fn value(notional: Notional, decimals: u8) -> Self {
         let units = i128::try_from(notional.0).expect("prices and filled quantities have 40 bits each");
@@ -76,7 +78,7 @@ impl Amount {
         self.in_column().0.checked_div(qty.0.into()).map(Self::of_column)
     }
 
-    /// Adds a fee to the fees of an order, with every digit.
+    /// Adds `fee` to this total without rounding.
     pub(crate) fn add_fee(&mut self, fee: Self) {
         let decimals = self.decimals.max(fee.decimals);
         let units =
@@ -114,7 +116,8 @@ impl Cell for Amount {
     }
 }
 
-/// A client's metadata. FIX clients can send any bytes, and readers refuse a file with invalid UTF-8.
+/// A client's metadata, converted lossily to UTF-8. FIX clients can send arbitrary bytes, but Parquet readers
+/// reject a file with invalid UTF-8.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Metadata<'a>(pub(crate) &'a [u8]);
 

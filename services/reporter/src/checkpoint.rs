@@ -1,4 +1,5 @@
-//! The reporter's state as bytes: what is needed of earlier events, and the rows of the present part.
+//! Serialises the reporter's state for checkpoints: the context needed from earlier events, and the rows of
+//! the current part.
 
 use crate::cells::Amount;
 use crate::days::TradingDay;
@@ -10,14 +11,16 @@ use crate::reporter::Reporter;
 use persist::{Malformed, Persist, Reader, persist, persist_enum, write_map};
 use wire::OrderId;
 
-/// The version of the reporter's state. It rises with every change here, in `records` and in `orders` that makes earlier states unreadable.
+/// The version of the reporter's checkpoint format. Increment it whenever a change here, in `records` or in
+/// `orders` makes older checkpoints unreadable.
 pub(crate) const VERSION: u32 = 1;
 
 persist_enum!(TradeAction { Trade = 1, Correction = 2, Bust = 3 });
 persist_enum!(OrderOutcome { Filled = 1, Cancelled = 2, Expired = 3, Refused = 4 });
 persist_enum!(Queue { Book = 1, Stops = 2, Close = 3 });
 persist_enum!(Table { Trades = 1, Orders = 2, Transfers = 3 });
-/// Stands before rows of `transfers` that have details, where those of earlier releases have [`Table::Transfers`].
+/// The tag for `transfers` rows that include details. Earlier releases wrote rows without them, tagged
+/// [`Table::Transfers`].
 const DETAILED_TRANSFERS: u8 = 4;
 
 persist!(Entry { entered, fees });
@@ -25,7 +28,8 @@ persist!(Folder { table, day, symbol });
 persist!(TradingDay { date, begin, end });
 persist!(StoreProgress { day, from, upto });
 
-/// Stands before an amount that does not fit a column. No amount that fits has this value.
+/// The escape value that precedes an amount which does not fit a column. It lies outside a column's range, so
+/// it is unambiguous.
 const LONG_AMOUNT: i128 = i128::MIN;
 
 impl Persist for Amount {
@@ -111,7 +115,7 @@ impl Persist for GrowingFile {
         self.rows.save(to);
     }
 
-    /// The file is written again, in case it was removed.
+    /// Marks the restored file as changed, so that it is rewritten in case it was deleted from the store.
     fn load(from: &mut Reader<'_>) -> Result<Self, Malformed> {
         Ok(Self { rows: from.read()?, strings: Strings::new(), changed: true, requested: false })
     }
@@ -149,24 +153,27 @@ impl PartWriter {
         self.time.save(to);
     }
 
-    /// Reads the state into a writer that knows the files of the store and has applied no event.
+    /// Loads a checkpoint into a fresh writer, and checks it against the store progress that the writer was
+    /// created with.
     fn restore(&mut self, from: &mut Reader<'_>) -> anyhow::Result<()> {
         let (store, newest) = (self.written, from.read::<StoreProgress>()?);
         (self.from, self.place) = from.read()?;
         (self.day, self.ended_at) = from.read()?;
         self.files = from.read()?;
         self.rows = from.read()?;
-        // Earlier releases end here.
+        // Checkpoints from earlier releases end here.
         if !from.is_empty() {
             self.time = from.read()?;
         }
         if store.from > self.place.outbound {
-            // A later part was begun, and this one is complete.
+            // The store already has a later part, so the checkpoint's part is complete and its rows can be
+            // dropped.
             self.files.clear();
             (self.from, self.rows) = (store.from, 0);
             return Ok(());
         }
-        // Another writer of the same part may have come further. Files that were removed are only written again from all events.
+        // The store may be further along in the same part than the checkpoint. If it is behind, files were
+        // deleted, and only a full replay can regenerate them.
         let is_further = store.from == self.from && store.upto.outbound >= newest.upto.outbound;
         anyhow::ensure!(
             store == newest || is_further,
@@ -179,7 +186,7 @@ impl PartWriter {
 }
 
 impl Reporter {
-    /// Writes the state. Nothing may wait for the store.
+    /// Serialises the state. Call this only when no writes to the store are pending.
     pub fn save(&self, to: &mut Vec<u8>) {
         self.record_builder.save(to);
         self.parts.save(to);
@@ -190,14 +197,15 @@ impl Reporter {
         of_files.collect::<Vec<_>>().save(to);
     }
 
-    /// Reads the state into a reporter that knows the files of the store and has applied no event.
+    /// Loads a checkpoint into a reporter that was created with the store's progress and has not applied any
+    /// event.
     ///
     /// # Errors
-    /// The bytes are no such state, or do not agree with the files. Then this reporter must not be used.
+    /// The bytes are malformed or disagree with the store. The reporter must then be discarded.
     pub fn restore(&mut self, from: &mut Reader<'_>) -> anyhow::Result<()> {
         self.record_builder.restore(from)?;
         self.parts.restore(from)?;
-        // Earlier releases end here.
+        // Checkpoints from earlier releases end here.
         if !from.is_empty() {
             self.record_builder.transfers = from.read()?;
             (self.parts.long_ids.strings, self.parts.long_ids.drop_at) = from.read()?;
@@ -216,8 +224,8 @@ mod tests {
 
     #[test]
     fn the_transfers_in_a_checkpoint_of_an_earlier_release_are_read() {
-        // One row: time and account; no participant, name, currency and symbol; the amount; no operator and reason; event, frame and
-        // epoch; no other account and id.
+        // One row: time and account; no participant, name, currency and symbol; the amount; no operator and
+        // reason; event, frame and epoch; no other account and id.
         let mut bytes = vec![3];
         (1_u64, 5_u64, 7_u32).save(&mut bytes);
         ([false; 4], 12_i128, [false; 2]).save(&mut bytes);

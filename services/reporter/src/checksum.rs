@@ -1,4 +1,5 @@
-//! The checksum of a report in a directory. It is an extended attribute: the file stays plain Parquet, and one rename replaces both.
+//! Checksums of report files in a directory. Each is stored as an extended attribute, so the file stays plain
+//! Parquet and one atomic rename replaces both.
 
 use crate::file::EventRange;
 use follower::EventPosition;
@@ -7,19 +8,20 @@ use rustix::fs::{XattrFlags, fgetxattr, fsetxattr};
 use std::fs::File;
 use std::io;
 
-/// The name ends in the version of the value.
+/// The extended attribute's name. Its final digit is the format version.
 const ATTRIBUTE: &str = "user.lockstep.checksum1";
 
-/// What a file must contain.
+/// A report file's CRC-32 and the range of events that it covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Checksum {
     crc: u32,
-    /// A copy of the file's metadata, which may be what is damaged.
+    /// Duplicated from the Parquet metadata, so that the file can be regenerated even if that metadata is
+    /// corrupt.
     pub(crate) range: EventRange,
 }
 
 impl Checksum {
-    /// `None` if the bytes are no report.
+    /// Computes the checksum of a report, or returns `None` if `bytes` is not one.
     pub(crate) fn of(bytes: &bytes::Bytes) -> Option<Self> {
         Some(Self { crc: crc32fast::hash(bytes), range: EventRange::of(bytes).ok()? })
     }
@@ -28,7 +30,7 @@ impl Checksum {
         crc32fast::hash(bytes) == self.crc
     }
 
-    /// `None` if the file has no intact one.
+    /// Reads the file's checksum attribute. Returns `None` if it is missing or corrupt.
     pub(crate) fn read(file: &File) -> Option<Self> {
         let mut value = [0; 64];
         let length = fgetxattr(file, ATTRIBUTE, &mut value[..]).ok()?;
@@ -39,8 +41,10 @@ impl Checksum {
         Some(Self { crc, range: EventRange { cluster, from, upto: EventPosition { outbound, cause } } })
     }
 
+    /// Stores the checksum as an extended attribute of `file`.
+    ///
     /// # Errors
-    /// The file system has no extended attributes, or no room.
+    /// The file system does not support extended attributes, or is full.
     pub(crate) fn write(self, file: &File) -> io::Result<()> {
         let (EventRange { cluster, from, upto }, mut value) = (self.range, Vec::new());
         ((self.crc, cluster, from), (upto.outbound, upto.cause)).save(&mut value);

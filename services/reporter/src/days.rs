@@ -8,7 +8,7 @@ use wire::calendar::Date;
 /// A trading day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TradingDay {
-    /// Its date, as the members call it.
+    /// The trading date that members use for this day.
     pub date: Date,
     /// The first instant of the day.
     pub begin: Nanos,
@@ -32,11 +32,11 @@ impl TradingDay {
     }
 }
 
-/// The trading days of an exchange, in UTC or by its calendar. They have no gaps.
+/// Maps timestamps to trading days, by UTC or by the exchange's calendar. Every instant belongs to a day.
 #[derive(Clone)]
 pub struct TradingDays {
     find: Arc<dyn Fn(Nanos) -> TradingDay + Send + Sync>,
-    /// The day that was found last. Most events are of the same day.
+    /// Caches the last lookup, since consecutive events usually fall on the same day.
     last: TradingDay,
 }
 
@@ -54,7 +54,7 @@ impl Default for TradingDays {
 }
 
 impl TradingDays {
-    /// The days that `find` returns.
+    /// Uses `find` to look up the trading day of a timestamp.
     #[must_use]
     pub fn new(find: impl Fn(Nanos) -> TradingDay + Send + Sync + 'static) -> Self {
         let last = find(Nanos(0));

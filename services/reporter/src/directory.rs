@@ -14,7 +14,7 @@ use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 use wire::calendar::Date;
 
-/// Files and directories that are synced at the same time.
+/// The number of threads that write and sync files in parallel.
 const THREADS: usize = 8;
 
 /// A directory with reports.
@@ -40,8 +40,8 @@ impl Directory {
         self.0.join(report)
     }
 
-    /// Creates the folder of a file if necessary. Returns it and the directories above it: a former attempt may have created them without a
-    /// sync.
+    /// Creates a file's folder if necessary. Returns that folder and all its ancestors within the store for
+    /// syncing, because an earlier attempt may have created them without a sync.
     fn create_folder(&self, file: &File) -> io::Result<Vec<PathBuf>> {
         let path = self.0.join(&file.path);
         let folder = path.parent().unwrap_or(&self.0);
@@ -53,7 +53,7 @@ impl Directory {
         let path = self.0.join(&file.path);
         let aside = path.with_extension("partial");
         write_synced(&aside, &file.bytes).and_then(|()| fs::rename(&aside, &path)).inspect_err(|_| {
-            // On a full disk the incomplete file would take space from others.
+            // Remove the partial file so that it does not waste space on a disk that may be full.
             let _ = fs::remove_file(&aside);
         })
     }
@@ -71,7 +71,7 @@ impl Directory {
     }
 }
 
-/// Carries out a task for each item, on several threads. Each waits for the disk, and the file system syncs for all of them at once.
+/// Runs `task` for each item on several threads, so that the file system can combine their syncs.
 fn side_by_side<'s, T: Sync>(
     items: &'s [T],
     task: impl Fn(&T) -> Result<(), StoreError> + Sync,
@@ -87,7 +87,7 @@ fn side_by_side<'s, T: Sync>(
 fn write_synced(path: &Path, bytes: &Bytes) -> io::Result<()> {
     let mut to = fs::File::create(path)?;
     to.write_all(bytes)?;
-    // If it cannot be stored, the check in the background says so.
+    // Ignore a failure to store the checksum. The background scrubber warns about it.
     let _ = Checksum::of(bytes).map(|checksum| checksum.write(&to));
     to.sync_all()
 }
@@ -96,8 +96,8 @@ fn sync(directory: &Path) -> io::Result<()> {
     fs::File::open(directory)?.sync_all()
 }
 
-/// Moves the folders of the days before `day` from a directory of reports to another one, usually on another disk, or removes them
-/// without one.
+/// Moves the report folders of all days before `day` to `archive`, which is usually on another disk. Without
+/// an archive, deletes them.
 pub(crate) fn remove_days_before(reports: &Path, day: Date, archive: Option<&Path>) -> io::Result<()> {
     let first_kept = format!("day={day}");
     for table in entries(reports)? {
@@ -157,7 +157,8 @@ impl Storage for Directory {
     }
 
     fn write(&self, files: &[File]) -> Result<(), StoreError> {
-        // What was written must survive a power cut, since no later run would write it again.
+        // Sync every file and directory. Reports must survive a power cut, because a later run would not
+        // write them again.
         let mut directories = BTreeSet::new();
         for file in files {
             let changed = self.create_folder(file);
@@ -213,7 +214,7 @@ mod tests {
             fs::create_dir_all(reports.join("balances/day=2026-12-01")).unwrap();
             fs::write(reports.join("README"), "not ours").unwrap();
             let day = Date { year: 2026, month: 12, day: 5 };
-            // A second time there is nothing to do.
+            // Run twice to check that it is idempotent.
             for _ in 0..2 {
                 remove_days_before(&reports, day, has_archive.then_some(&*archive)).unwrap();
             }

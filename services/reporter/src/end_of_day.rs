@@ -1,4 +1,4 @@
-//! The end of a day: balances, positions, open orders and instruments, from the engine's own state.
+//! End-of-day reports of balances, positions, open orders and instruments, taken from the engine's own state.
 
 use crate::cells::Amount;
 use crate::days::TradingDay;
@@ -16,11 +16,11 @@ use wire::event::OrderView;
 use wire::terms::Side;
 use wire::{Nanos, Outbound};
 
-/// The name of each such file in its folder.
+/// The file name of every end-of-day report within its table and day folder.
 pub(crate) const FILE_NAME: &str = "midnight.parquet";
 
-/// The files for the end of a day, from the engine's state behind the last frame of that day. They replace
-/// earlier ones of the same day.
+/// Builds the end-of-day files from `replica`, the engine's state after the day's last frame. They replace
+/// any earlier files for that day.
 #[must_use]
 pub fn files(
     replica: &Replica<Exchange>,
@@ -34,7 +34,7 @@ pub fn files(
     let next = replica.outbound();
     let upto = EventPosition { outbound: Outbound(next.0.saturating_sub(1)), cause: at };
     let mut balances = TableData::of::<Balance>().with_strings(strings(exchange));
-    // Both are in the order of the accounts' numbers.
+    // Merge-join the opened accounts with the balances. Both are sorted by account number.
     let mut opened = exchange.opened_accounts().peekable();
     for (account, currency, cash) in exchange.cash_balances() {
         let Some((currency, decimals)) = exchange.currency(currency) else { continue };

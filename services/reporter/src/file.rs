@@ -38,7 +38,7 @@ pub struct EventRange {
 /// The file was not written by a reporter.
 #[derive(Debug, thiserror::Error)]
 pub enum MetadataError {
-    /// It is no Parquet file.
+    /// The file is not valid Parquet.
     #[error("it cannot be read as Parquet: {0}")]
     Parquet(#[from] ParquetError),
     /// Its metadata does not say which events it covers.
@@ -88,10 +88,10 @@ fn place(text: &str) -> Option<EventPosition> {
     Some(EventPosition { outbound: Outbound(outbound.parse().ok()?), cause })
 }
 
-/// Writes a table as a Parquet file. The same rows and range give the same bytes.
+/// Encodes a table as a Parquet file. The same rows and range always give the same bytes.
 ///
 /// # Errors
-/// None is known; the result depends on nothing but memory.
+/// Passes on errors from the Parquet encoder. None are expected, since it writes only to memory.
 pub fn write(table: &TableData, range: EventRange) -> Result<Vec<u8>, ParquetError> {
     let schema = parse_message_type(&schema(table.columns.iter().map(|column| &column.schema)))?;
     let properties = WriterProperties::builder()

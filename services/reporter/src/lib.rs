@@ -1,30 +1,33 @@
-//! The reporter joins the events of the exchange to records of trades, orders and transfers, and keeps them
-//! as Parquet files for analytical tools. `docs/reference/reports.md` describes the files to their readers.
+//! The reporter assembles the exchange's events into records of trades, orders and transfers, and stores them
+//! as Parquet files for analytics. `docs/reference/reports.md` describes the files for users.
 //!
 //! Events pass through these modules:
 //!
-//! - [`records`] and [`record_builder`]: events become records, for example both sides of a trade, or an
-//!   order from its entry to its end;
-//! - [`parts`]: decides which file a record belongs to, and when that is written;
-//! - [`table`] and [`file`]: a table in memory, and as Parquet;
-//! - [`store`]: files in a directory or a bucket.
+//! - [`records`] and [`record_builder`] combine events into records, such as both sides of a trade or an
+//!   order's whole lifecycle;
+//! - [`parts`] assigns each record to a file and decides when to write it;
+//! - [`table`] and [`file`] hold a table in memory and encode it as Parquet;
+//! - [`store`] writes the files to a directory or a bucket.
 //!
-//! [`reporter`] joins the pure modules: events in, files out. [`service`] is the process around it.
-//! [`end_of_day`] writes balances, positions and books from the engine's own state.
+//! [`reporter`] combines the I/O-free modules, and [`service`] runs it as a process. [`end_of_day`] writes
+//! balances, positions and books from the engine's own state.
 //!
 //! # Invariants
 //!
-//! - The reporter only follows: no other node waits for it.
-//! - Every record is in one file, once, wherever the process stops (see [`parts`]).
-//! - No value is cut silently: one that does not fit its column is in the column `exact` of its row (see [`table`]).
-//! - The files are a function of the events and of how far the store was written before.
-//! - How far the reports are written is recorded in their files alone. A checkpoint has what is needed of earlier events, and is only
-//!   used if it agrees with the files. Without one all events are read again. So removed files are written again.
-//! - The heavy libraries used here (Parquet, object stores) are used by no other node.
+//! - No other node waits for the reporter.
+//! - Every record appears exactly once, no matter when the process crashes (see [`parts`]).
+//! - No value is silently truncated: one that does not fit its column is stored in full in the row's `exact`
+//!   column (see [`table`]).
+//! - The output depends only on the events and on how much the store already contained.
+//! - The report files are the only record of progress. A checkpoint caches the state built from earlier
+//!   events, and is used only if it agrees with the files. Otherwise all events are replayed.
+//! - This crate's heavy dependencies stay out of other nodes: none uses Parquet, and only backups share the
+//!   object store client.
 //!
 //! # Decisions
 //!
-//! - A reporter stores no progress. Its files tell it by their names, so removed files are written again.
+//! - The reporter keeps no separate cursor. It derives its progress from the newest files, so if those are
+//!   deleted it writes them again.
 
 #![forbid(unsafe_code)]
 

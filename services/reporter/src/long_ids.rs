@@ -1,4 +1,5 @@
-//! The strings of ids that 20 bytes cannot hold. Rows have only the keys, so each file keeps the strings of its rows.
+//! Resolves client ids that are too long for a 20-byte `ClOrdId`. Rows hold only a hashed key, so each file
+//! being built keeps the original strings that its rows need.
 
 use crate::record_builder::RecordBuilder;
 use crate::records::Record;
@@ -6,13 +7,14 @@ use persist::Bytes;
 use std::collections::BTreeMap;
 use wire::{ClOrdId, Event};
 
-/// Strings by their keys.
+/// The original strings of long ids, by hashed key.
 pub(crate) type Strings = BTreeMap<ClOrdId, Bytes>;
 
-/// Unused strings are kept until there are at least so many.
+/// The minimum number of new strings between two garbage collections.
 const SLACK: usize = 1_024;
 
-/// The strings of the present event, of open orders, and of trades that can still be changed.
+/// The long ids still needed: those of the current event, of open orders, and of trades that can still be
+/// corrected or busted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct LongIds {
     pub(crate) strings: Strings,
@@ -21,7 +23,7 @@ pub(crate) struct LongIds {
 }
 
 impl LongIds {
-    /// Takes an event that `records` has yet to apply.
+    /// Records the long ids attached to `event`. Call this before `records` applies the event.
     pub(crate) fn apply(&mut self, event: &Event<'_>, records: &RecordBuilder) {
         for (nth, string) in event.attachments().strings().enumerate() {
             if nth == 0 && self.strings.len() >= self.drop_at {
@@ -41,11 +43,12 @@ impl LongIds {
             .flat_map(|order| order.former_names.first().copied().into_iter().chain([order.view.cl_ord_id]));
         let traded = records.trades.iter().flat_map(|trade| keys(Record::Trade(trade))).flatten();
         self.strings = open.chain(traded).filter_map(|key| all.remove_entry(&key)).collect();
-        // The next search is as far away as this one was long.
+        // Space the collections in proportion to their cost, so that the amortised cost per string is
+        // constant.
         self.drop_at = self.strings.len() + (records.entries.len() + records.trades.len()).max(SLACK);
     }
 
-    /// Copies those of a record.
+    /// Copies the strings of `record`'s long ids into `to`.
     pub(crate) fn copy(&self, record: Record<'_>, to: &mut Strings) {
         for key in keys(record).into_iter().flatten().filter(|key| key.is_hashed()) {
             to.extend(self.strings.get(&key).map(|string| (key, string.clone())));

@@ -1,17 +1,17 @@
-//! Decides which file a record belongs to, when a file is complete, and what to write next. Every record is
-//! in one file, once, wherever the process that writes them stops.
+//! Assigns records to files and schedules the writes, so that every record appears exactly once no matter
+//! when the process crashes.
 //!
-//! The history is divided into consecutive *parts*. A part has one file for each table, day and instrument
-//! with records, and each file is named after the number of the part's first event. While a part grows, its
-//! files are written repeatedly, longer each time. The next part begins when this one has enough records or
-//! its day is over. It follows that:
+//! The event stream is divided into consecutive *parts*. A part has one file per table, day and instrument
+//! that has records, named after the part's first event number. While a part grows, its files are repeatedly
+//! replaced by longer versions. The next part begins when this one has enough records or its day ends. As a
+//! result:
 //!
-//! - A record belongs to one file of one part. It can be written again, but never twice.
-//! - No file of a part is written before all files of the earlier parts. If the writer dies, only the newest
-//!   part can be incomplete, and [`StoreProgress`] describes it.
-//! - The next writer begins at the first event of the newest part, and writes nothing until its files contain
-//!   at least as much as the present ones. So no record that was readable disappears, and no file remains
-//!   that a shorter part would not replace.
+//! - Each record belongs to exactly one file, so rewriting a file cannot create a duplicate.
+//! - A part's files are written only after all files of earlier parts. After a crash, only the newest part
+//!   can be incomplete, and [`StoreProgress`] describes it.
+//! - After a restart, the writer rebuilds the newest part from its first event and writes nothing until it
+//!   has caught up with the existing files. So no visible record disappears, and no stale file is left behind
+//!   by a shorter part.
 
 use crate::days::{TradingDay, TradingDays};
 use crate::file::{self, EventRange};
@@ -26,29 +26,31 @@ use std::ops::Bound;
 use wire::calendar::Date;
 use wire::{Event, Nanos, Outbound, Position, Symbol};
 
-/// Files that are made and written together. Making them takes memory, and the reporter receives events between two groups.
+/// The number of files encoded and written as one batch. This bounds memory use, and lets the reporter
+/// process events between batches.
 const FILES_PER_TASK: usize = 16;
-/// Complete parts that wait for the store. With more, the reporter receives no events.
+/// The backpressure threshold: with more completed parts than this waiting to be written, the reporter stops
+/// reading events.
 const MAX_WAITING_PARTS: usize = 2;
-/// After the end of a day, the clock time until its last event has certainly arrived.
+/// How long after the end of a day, by the wall clock, to assume that its last event has arrived.
 const LAST_EVENT_DELAY: Nanos = Nanos(5 * Nanos::SECOND.0);
 
-/// The tables that grow with the events.
+/// The tables built incrementally from events, as opposed to the end-of-day tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Table {
     /// Trades, with later corrections.
     Trades,
     /// Finished orders.
     Orders,
-    /// Deposits and withdrawals of money and shares.
+    /// Deposits, withdrawals and transfers of money or shares.
     Transfers,
 }
 
 impl Table {
-    /// All of them.
+    /// Every table built from events.
     pub const ALL: [Self; 3] = [Self::Trades, Self::Orders, Self::Transfers];
 
-    /// The folder of its files.
+    /// The table's top-level folder name.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -59,7 +61,7 @@ impl Table {
     }
 }
 
-/// The folder for one table and day and, where the table has instruments, one of them.
+/// A partition of the reports: one table, one day and, for trades and orders, one instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Folder {
     pub(crate) table: Table,
@@ -68,7 +70,7 @@ pub(crate) struct Folder {
 }
 
 impl fmt::Display for Folder {
-    /// The folder in Hive partitioning, with its default partition for orders without a symbol.
+    /// Formats the folder as a Hive partition path. Orders without a symbol go to Hive's default partition.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { table, day, symbol } = self;
         write!(f, "{}/day={day}", table.name())?;
@@ -88,14 +90,14 @@ impl fmt::Display for Folder {
     }
 }
 
-/// How far a store is written.
+/// The point up to which the report store has been written, as derived from its newest files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoreProgress {
     /// The day of the newest part. The part keeps this day even if the exchange's calendar has changed since.
     pub day: Option<Date>,
     /// The first event of the newest part. All earlier parts are complete.
     pub from: Outbound,
-    /// The last event that any file of that part covers.
+    /// The last event covered by any file of the newest part.
     pub upto: EventPosition,
 }
 
@@ -107,8 +109,8 @@ impl Default for StoreProgress {
 }
 
 impl StoreProgress {
-    /// The progress according to the files of the newest part, which belongs to `day`; `None` if there are
-    /// none.
+    /// Derives the progress from the event ranges of the newest part's files, which belong to `day`. Returns
+    /// `None` if there are no files.
     #[must_use]
     pub fn of(day: Option<Date>, newest: &[EventRange]) -> Option<Self> {
         let last = newest.iter().max_by_key(|range| range.upto.outbound)?;
@@ -116,7 +118,8 @@ impl StoreProgress {
     }
 }
 
-/// The store was written from another history.
+/// The stored reports contain an event that differs from the cluster's event with the same number, so the
+/// histories have diverged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the reports include {written}, and the exchange has another event of that number (of frame {found}): committed frames were \
@@ -129,7 +132,7 @@ pub struct OtherHistory {
     pub from: Outbound,
     /// The last event that the store covers.
     pub written: EventPosition,
-    /// The frame that caused the exchange's event of that number.
+    /// The originating command of the cluster's event that has the same number as `written`.
     pub found: Position,
 }
 
@@ -148,10 +151,10 @@ impl fmt::Debug for File {
     }
 }
 
-/// A task. Tasks must be carried out in their order.
+/// A write for the caller to perform. Tasks must be completed in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Task {
-    /// Write these files, in any order. There may be more of the same part.
+    /// Write these files, in any order. Later tasks may contain more files of the same part.
     Files(Vec<File>),
     /// The day is over: write balances, positions and open orders.
     EndOfDay {
@@ -162,7 +165,7 @@ pub enum Task {
     },
 }
 
-/// The records of a file. They take less memory than columns while there are few in each of many files.
+/// A file's records in row form. With many small files, this takes less memory than keeping columns.
 #[derive(Clone, Debug)]
 pub(crate) enum FileRows {
     Trades(Vec<Trade>),
@@ -190,7 +193,7 @@ impl FileRows {
 }
 
 impl GrowingFile {
-    /// Makes the file.
+    /// Encodes the rows as a Parquet file named after the first event of `range`.
     fn file(&self, folder: &Folder, range: EventRange) -> File {
         fn table<R: Row>(rows: &[R], strings: &Strings) -> TableData {
             let mut table = TableData::of::<R>().with_strings(strings.clone());
@@ -207,23 +210,24 @@ impl GrowingFile {
     }
 }
 
-/// A file that still grows.
+/// A file of the current part, which is still accumulating rows in memory.
 #[derive(Clone, Debug)]
 pub(crate) struct GrowingFile {
     pub(crate) rows: FileRows,
     pub(crate) strings: Strings,
-    /// Whether it has records that were not written and not requested.
+    /// Whether rows were added since the file was last written or queued for writing.
     pub(crate) changed: bool,
-    /// Whether it is to be written.
+    /// Whether the file is queued for writing.
     pub(crate) requested: bool,
 }
 
-/// What is to be done. It becomes a [`Task`] only when it is next, since files take much memory.
+/// A queued write. It is encoded into a [`Task`] only on reaching the front of the queue, because encoded
+/// files take a lot of memory.
 #[derive(Clone, Debug)]
 enum Work {
-    /// The requested files of the present part.
+    /// Write the current part's files that are marked `requested`.
     PresentPart,
-    /// The last changes of a complete part, and the events that it covers.
+    /// Write the remaining files of a completed part, which covers this range of events.
     CompletePart(EventRange, VecDeque<(Folder, GrowingFile)>),
     EndOfDay {
         day: TradingDay,
@@ -231,7 +235,7 @@ enum Work {
     },
 }
 
-/// The next files that are to be written, first those behind `last`.
+/// Selects the next batch of requested files in round-robin order, starting after `last`.
 fn next_requested(files: &BTreeMap<Folder, GrowingFile>, last: Option<Folder>) -> Vec<Folder> {
     let behind = files.range((last.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
     let before = last.map(|last| files.range(..=last));
@@ -239,30 +243,30 @@ fn next_requested(files: &BTreeMap<Folder, GrowingFile>, last: Option<Folder>) -
     all.filter(|(_, file)| file.requested).map(|(folder, _)| *folder).take(FILES_PER_TASK).collect()
 }
 
-/// The present part, and the tasks.
+/// Accumulates the rows of the current part and queues the writes to the store.
 #[derive(Clone, Debug)]
 pub struct PartWriter {
     cluster: u64,
     /// The number of rows after which a part is complete.
     rows_per_part: usize,
     pub(crate) written: StoreProgress,
-    /// What the files of the store say since the last completed task.
+    /// The store's progress as of the last completed task.
     pub(crate) newest: StoreProgress,
-    /// What they will say after the present one.
+    /// The store's progress once the current task completes.
     next: Option<StoreProgress>,
     /// The first event of this part.
     pub(crate) from: Outbound,
     /// The last event that was applied.
     pub(crate) place: EventPosition,
-    /// Its time.
+    /// The timestamp of the last applied event.
     pub(crate) time: Nanos,
     days: TradingDays,
     pub(crate) day: Option<TradingDay>,
-    /// The last event at the time when the clock showed that the day was over.
+    /// The last applied event when `check_clock` ended the day. It prevents a duplicate end-of-day task.
     pub(crate) ended_at: Option<Outbound>,
     pub(crate) files: BTreeMap<Folder, GrowingFile>,
-    /// The last file of the present part that was made. The next ones come behind it, so that each is written in its turn, also if new
-    /// requests come before all are.
+    /// The round-robin cursor: the current part's most recently encoded file. Resuming after it ensures that
+    /// no file starves when write requests arrive faster than they complete.
     last_made: Option<Folder>,
     pub(crate) rows: usize,
     work: VecDeque<Work>,
@@ -271,7 +275,7 @@ pub struct PartWriter {
 }
 
 impl PartWriter {
-    /// Continues a store, with `rows_per_part` rows in each part.
+    /// Creates a writer that resumes from the store's progress `written`, with `rows_per_part` rows per part.
     #[must_use]
     pub fn new(cluster: u64, rows_per_part: usize, written: StoreProgress) -> Self {
         Self {
@@ -301,8 +305,8 @@ impl PartWriter {
         Self { days, ..self }
     }
 
-    /// The trading day of an event. Days go back only with the time of the log: a calendar that an exchange receives later applies
-    /// behind what is written.
+    /// Returns an event's trading day. Events already in the store keep their day, so a changed calendar
+    /// affects only later ones. The day moves backwards only if the log's time was reset.
     fn day_of(&mut self, place: EventPosition, at: Nanos) -> TradingDay {
         let (StoreProgress { day: written, from, upto }, day) = (self.written, self.days.of(at));
         let is_reset = at < std::mem::replace(&mut self.time, at);
@@ -313,10 +317,10 @@ impl PartWriter {
         }
     }
 
-    /// Begins an event. The caller then passes its records to [`Self::add`].
+    /// Starts processing an event. The caller then passes its records to [`Self::add`].
     ///
     /// # Errors
-    /// The store was written from another event of this number.
+    /// The stored reports contain a different event with this number.
     pub fn begin(&mut self, event: &Event<'_>) -> Result<(), OtherHistory> {
         let (place, StoreProgress { from, upto, .. }) = (EventPosition::of(event), self.written);
         if place.outbound == upto.outbound && place != upto {
@@ -336,7 +340,7 @@ impl PartWriter {
         Ok(())
     }
 
-    /// Adds a record of the present event.
+    /// Adds a record of the current event.
     pub fn add(&mut self, record: Record<'_>) {
         let (table, symbol) = match record {
             Record::Trade(row) => (Table::Trades, Some(row.symbol)),
@@ -358,7 +362,7 @@ impl PartWriter {
         self.rows += 1;
     }
 
-    /// Ends an event whose records were all added.
+    /// Finishes the current event, and completes the part if it has enough rows.
     pub fn end(&mut self) {
         if self.rows >= self.rows_per_part && self.is_past_written() {
             self.complete_part();
@@ -369,7 +373,8 @@ impl PartWriter {
         self.place.outbound >= self.written.upto.outbound
     }
 
-    /// Requests that all new records are written, once the part has caught up with the store.
+    /// Queues every file with new records for writing. Does nothing until the replay has caught up with the
+    /// store.
     pub fn request_write(&mut self) {
         if !self.is_past_written() {
             return;
@@ -382,7 +387,7 @@ impl PartWriter {
         }
     }
 
-    /// The events that the present part covers so far.
+    /// The events that the current part covers so far.
     fn range(&self) -> EventRange {
         EventRange { cluster: self.cluster, from: self.from, upto: self.place }
     }
@@ -392,7 +397,7 @@ impl PartWriter {
         self.prepare_task();
     }
 
-    /// Makes the next task if there is none.
+    /// Encodes the next queued work into a task, unless a task is already pending.
     fn prepare_task(&mut self) {
         let range = self.range();
         while self.task.is_none()
@@ -433,7 +438,7 @@ impl PartWriter {
         }
     }
 
-    /// Whether so much waits for the store that no more events should be applied.
+    /// Whether the write backlog is so large that the caller should stop applying events.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         let waiting = self.work.iter().filter(|work| matches!(work, Work::CompletePart(..)));
@@ -442,7 +447,7 @@ impl PartWriter {
 
     /// Completes this part. The next event begins another one.
     fn complete_part(&mut self) {
-        // A part lies within one day, and does not end earlier than an already written one.
+        // Ending a part before the end of its stored files would put some records into two parts.
         assert!(self.is_past_written(), "no part is shorter than what was written of it");
         let unwritten =
             std::mem::take(&mut self.files).into_iter().filter(|(_, file)| file.changed || file.requested);
@@ -450,7 +455,8 @@ impl PartWriter {
         let range = self.range();
         self.rows = 0;
         self.from = self.place.outbound.next();
-        // A request that still waits is for this part. Left in the queue, it would write files of the next part before these.
+        // Replace any pending `PresentPart` request, which was made for this part. Left in the queue, it
+        // would write the next part's files before these.
         let waiting = self.work.iter().position(|work| matches!(work, Work::PresentPart));
         let complete = Work::CompletePart(range, unwritten);
         match waiting {
@@ -460,8 +466,8 @@ impl PartWriter {
         self.prepare_task();
     }
 
-    /// Ends the day if it is over by the clock, without waiting for the first event of the next one. Only
-    /// valid when all events were applied.
+    /// Ends the trading day once the wall clock has passed it, without waiting for the next day's first
+    /// event. Call this only when caught up with the event stream.
     pub fn check_clock(&mut self, now: Nanos) {
         let last = self.place.outbound;
         let Some(day) = self.day.filter(|_| self.ended_at != Some(last) && self.is_past_written()) else {
@@ -474,7 +480,7 @@ impl PartWriter {
         }
     }
 
-    /// The next task. It remains until [`Self::complete_task`].
+    /// The pending task. The same task is returned until [`Self::complete_task`] is called.
     #[must_use]
     pub fn next_task(&self) -> Option<&Task> {
         self.task.as_ref()

@@ -1,4 +1,5 @@
-//! Joins events to records: both sides of a trade, an order from its entry to its end, transfers.
+//! Combines events into report records: a trade with both its sides, an order's whole lifecycle, or a
+//! transfer.
 
 use crate::cells::Amount;
 use crate::records::{
@@ -17,42 +18,45 @@ use wire::{
     OperatorName, OrderId, ParticipantId, ParticipantName, Price, Qty, ReasonText, SessionId, TradeId,
 };
 
-/// Finished orders and executions that are kept. Each is needed until the next event at most.
+/// How many finished orders and executions to retain. A few suffice, because each is needed only until the
+/// next event.
 const FINISHED_KEPT: u32 = 64;
 
-/// The part of an order's record that its last event does not contain.
+/// Data about an open order that its record needs but its final event does not carry.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry {
     pub(crate) entered: Nanos,
     pub(crate) fees: Amount,
 }
 
-/// Joins events to records. It needs all events, from event 1 on or from its checkpoint on.
+/// Combines events into report records. It must see every event, starting from event 1 or from a checkpoint.
 #[derive(Clone, Debug)]
 pub struct RecordBuilder {
     pub(crate) orders: OrderManager,
-    /// For the open orders.
+    /// The entry time and accumulated fees of each open order.
     pub(crate) entries: HashMap<OrderId, Entry, FxBuildHasher>,
-    /// The last trades of the day, which can still be changed. Their trade ids have no gaps.
+    /// The day's most recent trades, which can still be corrected or busted. Trade ids are consecutive, so
+    /// they serve as an index.
     pub(crate) trades: VecDeque<Trade>,
     /// The number of trades that are kept.
     capacity: usize,
     pub(crate) currencies: BTreeMap<CurrencyId, (CurrencyCode, u8)>,
     pub(crate) participants: BTreeMap<ParticipantId, ParticipantName>,
     pub(crate) accounts: BTreeMap<AccountId, ParticipantId>,
-    /// The first account that a client has opened, and the owners of all such accounts, whose numbers have no gaps.
+    /// The id of the first client-opened account, and the owner of each such account. Their ids are
+    /// consecutive, so they index the vector.
     pub(crate) opened: (AccountId, Vec<ParticipantId>),
     pub(crate) sessions: BTreeMap<SessionId, ParticipantId>,
     pub(crate) transfers: TransferTracker,
 }
 
-/// Why an event cannot be joined to earlier ones.
+/// Why an event cannot be turned into records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// It contradicts earlier events.
     #[error(transparent)]
     Inconsistent(#[from] Inconsistent),
-    /// It changes a trade that is not kept any more.
+    /// The event corrects or busts a trade that has already been evicted.
     #[error(
         "trade {0} was changed, and is no longer kept: `trades` in the section [engine] of the configuration is below what the \
          engines run with"
@@ -61,11 +65,10 @@ pub enum RecordError {
 }
 
 impl RecordBuilder {
-    /// Creates the state before event 1, for an exchange with these limits of open orders and changeable
-    /// trades.
+    /// Creates an empty builder, sized for the engine's limits on open orders and correctable trades.
     #[must_use]
     pub fn new(open_orders: u32, trades: u32) -> Self {
-        // An order that is just being matched needs space too.
+        // Add one slot for the incoming order that is being matched.
         let limits = orders::Limits {
             open_orders: open_orders.saturating_add(1),
             done_orders: FINISHED_KEPT,
@@ -122,7 +125,8 @@ impl RecordBuilder {
         self.with_name(self.accounts.get(&account).or_else(opened).copied())
     }
 
-    /// The participant behind an order.
+    /// The participant that placed an order, and its name: the session's participant, or else the account's
+    /// owner.
     fn party(
         &self,
         session: SessionId,
@@ -181,7 +185,7 @@ impl RecordBuilder {
         }
     }
 
-    /// The record of a trade whose two sides are known.
+    /// Builds a trade's record, or returns `None` until both sides' fills have been applied.
     fn trade(&self, header: &EventHeader, execution: &Execution) -> Option<Trade> {
         let Execution { trade, instrument, price, qty, .. } = *execution;
         let (buyer, seller) = (self.side(execution, Side::Buy)?, self.side(execution, Side::Sell)?);
@@ -267,7 +271,8 @@ impl RecordBuilder {
                 Side::Sell => known.seller.fee = fee,
             }
         }
-        // From rules version 2 on the open order changes too, and with it its fees.
+        // Since rules version 2, a correction or bust also adjusts the order if it is still open, so update
+        // its fees too.
         if event.extension().is_some()
             && let Some(entry) = self.entries.get_mut(&{ reported.order })
         {
@@ -286,7 +291,7 @@ impl RecordBuilder {
         Ok(())
     }
 
-    /// An order is finished.
+    /// Emits the record of an order that has been filled, cancelled or expired.
     fn finish(&mut self, event: &Event<'_>, order: OrderId, out: &mut dyn FnMut(Record<'_>)) {
         let (Some(entry), Some(known)) = (self.entries.remove(&order), self.orders.order(order)) else {
             return;
@@ -322,7 +327,8 @@ impl RecordBuilder {
         out(Record::Order(&row));
     }
 
-    /// The record of a new order, initially as rejected.
+    /// Builds an order record with the defaults of a rejected order. For an accepted order, the caller
+    /// overrides the outcome fields.
     fn entered_order(&self, header: &EventHeader, session: SessionId, view: &OrderView) -> Order {
         let (terms, account) = (view.terms, view.account);
         let instrument = terms.instrument;
@@ -367,7 +373,7 @@ impl RecordBuilder {
         }
     }
 
-    /// Applies events about neither orders nor trades.
+    /// Handles events that change no open order or trade: rejections, reference data and transfers.
     fn apply_other(&mut self, event: &Event<'_>, out: &mut dyn FnMut(Record<'_>)) {
         let header = event.header();
         let details =
@@ -444,7 +450,7 @@ impl RecordBuilder {
         }
     }
 
-    /// Money has gone from one account to another.
+    /// Emits the debit row and the credit row of a transfer between two accounts.
     fn moved(
         &self,
         header: &EventHeader,
@@ -462,7 +468,7 @@ impl RecordBuilder {
         }
     }
 
-    /// An account has received money, or given it away if the amount is below zero.
+    /// Builds the row for a change in an account's money: positive for a credit, negative for a debit.
     fn money(
         &self,
         header: &EventHeader,
@@ -507,7 +513,7 @@ fn operator(act: &OperatorAction) -> (Option<OperatorName>, Option<ReasonText>) 
     (some(act.by), some(act.why))
 }
 
-/// The value of a wire field whose default value means "none".
+/// Converts a wire field whose default value means "absent" into an `Option`.
 pub(crate) fn some<T: Default + PartialEq>(value: T) -> Option<T> {
     (value != T::default()).then_some(value)
 }

@@ -1,5 +1,5 @@
-//! The rows of all tables. `docs/reference/reports.md` explains the columns to readers. Column names are derived from
-//! fields, and some cell values from variant names, so both are part of the released format.
+//! The rows of all tables. `docs/reference/reports.md` explains the columns to readers. Column names are
+//! derived from fields, and some cell values from variant names, so both are part of the released format.
 
 use crate::cells::{Amount, Metadata};
 use crate::table::{Cell, Column, ColumnSchema, ColumnType, Row, rows};
@@ -102,7 +102,7 @@ rows! {
         time_in_force: TimeInForce,
         /// Whether the order may only add liquidity.
         post_only: bool,
-        /// Its limit.
+        /// The order's limit price.
         limit: Option<Amount>,
         /// Its stop price.
         stop: Option<Amount>,
@@ -120,7 +120,7 @@ rows! {
     Trade {
         /// What the row reports.
         what: TradeAction,
-        /// The trade id. If several rows have the same one, the last counts.
+        /// The trade id. Corrections and busts repeat it, and the last row with a given id is authoritative.
         trade: TradeId,
         /// The time of the trade.
         time: Nanos,
@@ -134,7 +134,7 @@ rows! {
         quantity: Qty,
         /// Price times quantity.
         value: Amount,
-        /// What the exchange checks and settles for such trades.
+        /// The instrument's mode of pre-trade checks and settlement.
         checks: Checks,
         /// The currency in which it was settled.
         currency: Option<CurrencyCode>,
@@ -144,13 +144,13 @@ rows! {
         seller: Party,
         /// The time of the last correction or bust.
         changed: Option<Nanos>,
-        /// The operator who did it.
+        /// The operator who corrected or busted the trade.
         changed_by: Option<OperatorName>,
         /// The operator's reason.
         changed_why: Option<ReasonText>,
         /// The position in the log.
         log: LogReference,
-        /// Digits behind the point of its quantities, which are in the smallest unit; none for whole numbers.
+        /// The number of implied decimal places in this row's quantities, or null if there are none.
         quantity_decimals: Option<u32>,
     }
 
@@ -184,7 +184,7 @@ rows! {
         self_trade: SelfTrade,
         /// Whether the order may only add liquidity.
         post_only: bool,
-        /// Its limit.
+        /// The order's limit price.
         limit: Option<Amount>,
         /// Its stop price.
         stop: Option<Amount>,
@@ -198,7 +198,7 @@ rows! {
         expires: Option<Nanos>,
         /// The time of entry or rejection.
         entered: Nanos,
-        /// The time of its end.
+        /// When the order was filled, cancelled, expired or rejected.
         ended: Nanos,
         /// How it ended.
         outcome: OrderOutcome,
@@ -220,13 +220,13 @@ rows! {
         average_price: Option<Amount>,
         /// The fees of its fills.
         fees: Amount,
-        /// The position of its end in the log.
+        /// The log position of the event that ended the order.
         log: LogReference,
-        /// Digits behind the point of its quantities, which are in the smallest unit; none for whole numbers.
+        /// The number of implied decimal places in this row's quantities, or null if there are none.
         quantity_decimals: Option<u32>,
     }
 
-    /// Money or shares that an account has received or given away without a trade.
+    /// A credit or debit of money or shares that does not result from a trade.
     Movement {
         /// The time of the transfer.
         time: Nanos,
@@ -240,9 +240,9 @@ rows! {
         currency: Option<CurrencyCode>,
         /// The instrument, if it is shares.
         symbol: Option<Symbol>,
-        /// The amount; negative if the account has given it away.
+        /// The amount: positive for a credit, negative for a debit.
         amount: Amount,
-        /// The operator who did it.
+        /// The operator who made the deposit or withdrawal.
         done_by: Option<OperatorName>,
         /// The operator's reason.
         done_why: Option<ReasonText>,
@@ -276,7 +276,7 @@ rows! {
         currency: CurrencyCode,
         /// The amount that can be spent or withdrawn.
         available: Amount,
-        /// The amount withheld for open orders and holds.
+        /// The amount reserved for open orders and holds.
         withheld: Amount,
         /// The last frame that the balance includes.
         log: StatePosition,
@@ -284,7 +284,8 @@ rows! {
         account_name: Option<AccountName>,
     }
 
-    /// A row of `instruments`: how an instrument's trades are settled, from the engine's state at the end of a day.
+    /// A row of `instruments`: how an instrument's trades are settled, from the engine's state at the end of
+    /// a day.
     Listing {
         /// The end of the day.
         time: Nanos,
@@ -294,7 +295,8 @@ rows! {
         instrument: InstrumentId,
         /// The currency of its prices.
         currency: Option<CurrencyCode>,
-        /// The currency that its quantities count. Its trades move that money instead of shares.
+        /// For a currency pair, the base currency in which quantities are expressed. Trades then deliver that
+        /// currency instead of shares.
         base_currency: Option<CurrencyCode>,
         /// The last executed frame.
         log: StatePosition,
@@ -321,7 +323,7 @@ rows! {
         open_sells: Qty,
         /// The last frame that the position includes.
         log: StatePosition,
-        /// Digits behind the point of its quantities, which are in the smallest unit; none for whole numbers.
+        /// The number of implied decimal places in this row's quantities, or null if there are none.
         quantity_decimals: Option<u32>,
     }
 
@@ -347,7 +349,7 @@ rows! {
         order_type: OrderType,
         /// The time in force.
         time_in_force: TimeInForce,
-        /// Its limit.
+        /// The order's limit price.
         limit: Option<Amount>,
         /// Its stop price.
         stop: Option<Amount>,
@@ -361,7 +363,7 @@ rows! {
         open: Qty,
         /// The last frame that the book includes.
         log: StatePosition,
-        /// Digits behind the point of its quantities, which are in the smallest unit; none for whole numbers.
+        /// The number of implied decimal places in this row's quantities, or null if there are none.
         quantity_decimals: Option<u32>,
     }
 }
@@ -369,7 +371,7 @@ rows! {
 /// A row of `transfers`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
-    /// What the account has received or given away.
+    /// The credit or debit.
     pub movement: Movement,
     /// The optional parts of the request. Boxed, since most rows have none.
     pub details: Option<Box<TransferDetails>>,
@@ -401,7 +403,7 @@ impl Row for Transfer {
     }
 }
 
-/// A record for one of the tables that grow with the events.
+/// A row for one of the tables that are built incrementally from events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Record<'a> {
     /// For `trades`.

@@ -1,4 +1,5 @@
-//! Checks the reports in a directory in the background, and writes damaged ones again from the events. A bucket does its own checking.
+//! Verifies the report files in a directory in the background, and regenerates corrupt ones from the events.
+//! Buckets do their own integrity checking.
 
 use crate::checksum::Checksum;
 use crate::directory::Directory;
@@ -17,7 +18,8 @@ use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use wire::{Event, Nanos};
 
-/// A repair reads all events, so it is for several files, whose rows it keeps in memory. It waits this long for further ones.
+/// The maximum number of files per repair, which keeps their rows in memory. Each repair replays the events
+/// from the start, so damaged files are batched for up to `COLLECT_FOR`.
 const FILES_PER_REPAIR: usize = 16;
 const COLLECT_FOR: Nanos = Nanos(60 * Nanos::SECOND.0);
 
@@ -25,11 +27,12 @@ const COLLECT_FOR: Nanos = Nanos(60 * Nanos::SECOND.0);
 pub(crate) struct Scrubber {
     pub(crate) started: Started,
     pub(crate) directory: Directory,
-    /// It was reported that checksums cannot be stored.
+    /// Whether the warning that checksums cannot be stored has been logged.
     pub(crate) has_warned: bool,
 }
 
-/// A damaged report. All is done to the open file: if a longer one takes its name meanwhile, that one stays.
+/// A corrupt report. It is repaired through the open handle, so that a newer version renamed over it
+/// meanwhile is not overwritten.
 struct Damaged {
     path: String,
     file: std::fs::File,
@@ -37,9 +40,10 @@ struct Damaged {
 }
 
 impl Scrubber {
-    /// One pass; see [`follower::start_scrubber`].
+    /// Verifies every report once and repairs any damage. See [`follower::start_scrubber`].
     pub(crate) fn pass(&mut self, pace: &mut dyn FnMut(u64) -> bool) {
-        // What cannot be listed was just removed, or keeps the reporter from writing, which it reports.
+        // Ignore listing errors. Either the folder was just removed, or the reporter will hit the same
+        // problem when writing and report it.
         let (mut damaged, mut found_at) = (Vec::new(), self.started.clock.now());
         for table in self.directory.folders(".").unwrap_or_default() {
             for day in self.directory.folders(&table).unwrap_or_default() {
@@ -75,7 +79,8 @@ impl Scrubber {
         let mut bytes = Vec::new();
         let read = file.read_to_end(&mut bytes);
         let Some(checksum) = Checksum::read(&file) else {
-            // It is of a release without checksums, or was copied without its attributes.
+            // The file predates checksums or was copied without its attributes. Trust its contents and add a
+            // checksum.
             read?;
             let stored = Checksum::of(&bytes.into()).context("it is not a report")?.write(&file);
             if let Some(error) = stored.err().filter(|_| !std::mem::replace(&mut self.has_warned, true)) {
@@ -100,7 +105,8 @@ impl Scrubber {
             let EventRange { from, upto, .. } = damaged.range;
             let progress = match part_number(&damaged.path) {
                 Some(_) => StoreProgress { day: day_of(&damaged.path), from, upto },
-                // The end of a day needs no rows.
+                // An end-of-day file comes from the engine's state, so start the part after its range to
+                // avoid collecting rows.
                 None => StoreProgress { from: upto.outbound.next(), ..StoreProgress::default() },
             };
             (damaged, PartWriter::new(cluster, usize::MAX, progress).with_days(trading_days(configuration)))
@@ -152,7 +158,8 @@ impl Scrubber {
             made.into_iter().find(|made| made.path == *path).context("the events yield no such file")?;
         file.write_all_at(&bytes, 0)?;
         file.set_len(bytes.len() as u64)?;
-        // A later release may write other bytes for the same rows.
+        // Recompute the checksum, because this release may encode the same rows differently from the one that
+        // wrote the file.
         Checksum::of(&bytes).context("it is not a report")?.write(file)?;
         Ok(file.sync_all()?)
     }

@@ -1,4 +1,4 @@
-//! The reporter without its store: events in, files to write out. No I/O, no clock.
+//! The reporter's core, which consumes events and produces files to write. It does no I/O and reads no clock.
 
 use crate::days::TradingDays;
 use crate::parts::{OtherHistory, PartWriter, StoreProgress, Task};
@@ -12,7 +12,7 @@ pub enum ReportError {
     /// The event contradicts earlier ones.
     #[error(transparent)]
     Record(#[from] RecordError),
-    /// The store was written from another history.
+    /// The stored reports have diverged from the cluster's history.
     #[error(transparent)]
     OtherHistory(#[from] OtherHistory),
 }
@@ -24,19 +24,20 @@ pub struct Settings {
     pub cluster: u64,
     /// The limit of open orders in the exchange.
     pub open_orders: u32,
-    /// The number of trades that can still be changed.
+    /// How many recent trades can still be corrected or busted.
     pub trades: u32,
-    /// Rows after which a part is complete. It also ends with its day.
+    /// The number of rows after which a new part (set of files) begins. A new day also begins one.
     pub rows: usize,
 }
 
-/// Joins events to records, and records to files:
+/// Turns events into records, and records into files. The caller drives it as follows:
 ///
-/// 1. [`View::handle`] applies every event from event 1 on, or from the checkpoint on. Events that the store has already are not written
-///    again, but later records depend on them.
-/// 2. [`Reporter::request_write`] is called regularly, so that new records can be read before their part is
-///    complete, and [`Reporter::check_clock`] when there are no more events.
-/// 3. The caller carries out each [`Reporter::next_task`] task in turn and confirms it with [`Reporter::complete_task`].
+/// 1. Pass every event to [`View::handle`], starting from event 1 or from the checkpoint. Events already in
+///    the store are not written again, but later records depend on them.
+/// 2. Call [`Reporter::request_write`] regularly, so that new records become readable before their part is
+///    complete. Call [`Reporter::check_clock`] when no events are waiting.
+/// 3. Perform each task from [`Reporter::next_task`] in turn, and confirm it with
+///    [`Reporter::complete_task`].
 #[derive(Clone, Debug)]
 pub struct Reporter {
     pub(crate) record_builder: RecordBuilder,
@@ -44,7 +45,7 @@ pub struct Reporter {
 }
 
 impl Reporter {
-    /// Continues a store from its progress.
+    /// Creates a reporter that resumes writing from the store's `progress`.
     #[must_use]
     pub fn new(settings: &Settings, progress: StoreProgress) -> Self {
         let Settings { cluster, open_orders, trades, rows } = *settings;
@@ -65,7 +66,8 @@ impl Reporter {
         self.parts.request_write();
     }
 
-    /// Ends a day that is over by the clock. Only valid when all events were applied.
+    /// Ends the trading day once the wall clock has passed it. Call this only when caught up with the event
+    /// stream.
     pub fn check_clock(&mut self, now: Nanos) {
         self.parts.check_clock(now);
     }
@@ -81,13 +83,13 @@ impl Reporter {
         self.parts.complete_task();
     }
 
-    /// Whether so much waits for the store that no more events should be applied.
+    /// Whether the write backlog is so large that the caller should stop applying events.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.parts.is_behind()
     }
 
-    /// Whether nothing waits for the store, so that the state can be saved.
+    /// Whether no writes are pending, so that a checkpoint can be taken.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.parts.is_idle()

@@ -1,15 +1,15 @@
-//! Retries with growing pauses, and with a log line now and then.
+//! Exponential backoff with rate-limited logging.
 
 use node::{Clock, Shutdown};
 use std::time::Duration;
 use wire::Nanos;
 
-/// The first pause, which doubles with every failure, and the longest one.
+/// The initial retry delay. It doubles after every failure, up to `MAX_PAUSE`.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// The interval between two log lines about the same failure.
 const LOG_INTERVAL: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// The interval at which a pause checks whether the process is to stop.
+/// How often a backoff sleep checks for shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Consecutive failures of one operation.
@@ -45,14 +45,14 @@ impl Retry {
         self.first_failure.map_or(Nanos(0), |first_failure| self.clock.now().since(first_failure))
     }
 
-    /// Records a success. Returns how long the operation had failed before, if it had.
+    /// Resets the backoff after a success. Returns how long the operation had been failing, if at all.
     pub(crate) fn succeed(&mut self) -> Option<Duration> {
         let failed = self.first_failure.map(|_| Duration::from_nanos(self.elapsed().0));
         *self = Self::new(self.clock);
         failed
     }
 
-    /// Pauses, longer each time.
+    /// Sleeps for the current backoff or until shutdown, then doubles the backoff.
     pub(crate) fn pause(&mut self, shutdown: &Shutdown) {
         let mut left = self.next_pause;
         while !left.is_zero() && !shutdown.requested() {

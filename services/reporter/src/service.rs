@@ -20,11 +20,12 @@ use std::time::Duration;
 use wire::calendar::Date;
 use wire::{Event, Nanos, Position};
 
-/// The end of a day is skipped if the loggers do not provide its snapshot for so long. Reports of trades
-/// continue without it.
+/// A day's end-of-day reports are skipped if the loggers cannot supply the engine's state for this long, so
+/// that the other reports can continue.
 const END_OF_DAY_TIMEOUT: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// The reporter writes for about this time, and then receives events for as long. With a file for each of thousands of instruments all
-/// writes together take much longer, and a poll between two of them would receive too little to keep up.
+/// The time slice for which the reporter alternately writes files and reads events. With thousands of
+/// instruments a full round of writes takes far longer, and polling only once between writes would not keep
+/// up with the events.
 const WRITE_TIME: Nanos = Nanos::from_millis(250);
 
 /// The reporter with its store.
@@ -37,12 +38,13 @@ pub struct ReporterNode {
     /// The interval between two writes of new records.
     write_interval: Nanos,
     written_at: Nanos,
-    /// Until then it receives events without writing, if there are any.
+    /// The end of the current time slice for reading events. Writes wait until then, unless the stream is
+    /// idle or the write backlog is too large.
     receives_until: Nanos,
     clock: Clock,
     shutdown: Shutdown,
     metrics: StoreMetrics,
-    /// `None` while one is read.
+    /// Temporarily `None` while a checkpoint is being loaded.
     checkpoints: Option<Checkpoints>,
 }
 
@@ -71,7 +73,7 @@ impl StoreMetrics {
 /// following them fails.
 pub fn run(started: &Started) -> anyhow::Result<()> {
     let progress = Progress::default();
-    // Before the store is asked, which may take long.
+    // Start reporting status before opening the store, which can take a long time.
     let status = StatusThread::start(started, &progress)?;
     remove_old_reports(started).context("cannot start the thread that removes old reports")?;
     let mut node = match ReporterNode::open(started) {
@@ -82,8 +84,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         }
         Err(error) => return Err(error),
     };
-    // Events that are written already are needed all the same: for open orders, and for trades that may be
-    // busted. A checkpoint stands for them.
+    // Events already in the reports are still needed to rebuild the open orders and the trades that can be
+    // busted. A checkpoint avoids replaying them.
     let position = node.begin();
     if let Destination::Directory(path) = started.description.reports_of(&started.node) {
         let mut scrubber =
@@ -99,7 +101,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Removes the reports that the configuration does not let this node keep.
+/// Starts the retention thread that archives or deletes old reports, if retention is configured and the store
+/// is a directory.
 fn remove_old_reports(started: &Started) -> std::io::Result<()> {
     let Started { description: configuration, node, .. } = started;
     let Archive { directory: root, reports, .. } = configuration.archive.clone();
@@ -117,11 +120,11 @@ fn remove_old_reports(started: &Started) -> std::io::Result<()> {
 }
 
 impl ReporterNode {
-    /// Reads how far the store is written. Waits while the store cannot be reached.
+    /// Opens the store and finds where to resume writing, retrying while the store is unreachable.
     ///
     /// # Errors
-    /// The store cannot be read or has the reports of another cluster, or the process is told to stop before
-    /// it answers.
+    /// The store is unreadable or holds another cluster's reports, or shutdown is requested before it
+    /// responds.
     pub fn open(started: &Started) -> anyhow::Result<Self> {
         let Started { description: configuration, node, clock, shutdown, .. } = started;
         let cluster = configuration.cluster_id();
@@ -145,7 +148,8 @@ impl ReporterNode {
         })
     }
 
-    /// Begins with a checkpoint, if there is one that agrees with the files, and returns the last event that it includes.
+    /// Begins with a checkpoint, if there is one that agrees with the files, and returns the last event that
+    /// it includes.
     pub fn begin(&mut self) -> EventPosition {
         let Some(mut checkpoints) = self.checkpoints.take() else { return self.reporter.position() };
         let position = checkpoints.restore(&mut |from| {
@@ -164,7 +168,7 @@ impl ReporterNode {
         to
     }
 
-    /// Writes the last checkpoint, unless something still waits for the store.
+    /// Writes a final checkpoint at shutdown, unless report writes are still pending.
     pub fn close(mut self) {
         let checkpoints = self.checkpoints.take().filter(|_| self.reporter.is_idle());
         if let Some(checkpoints) = checkpoints {
@@ -172,7 +176,8 @@ impl ReporterNode {
         }
     }
 
-    /// Carries out tasks for about this time, and longer if too much waits or the store fails: later ones may not come first.
+    /// Performs queued writes for about `time`, or longer while the backlog is too large. A failed write is
+    /// retried in place, because tasks must complete in order.
     fn run_tasks(&mut self, time: Nanos) -> anyhow::Result<()> {
         let (began, mut retry) = (self.clock.now(), Retry::new(self.clock));
         while let Some(task) = self.reporter.next_task() {
@@ -252,7 +257,8 @@ pub(crate) fn settings(configuration: &Configuration) -> Settings {
     }
 }
 
-/// Computes past states of the engine, with snapshots in this folder of the node's directory.
+/// Creates a replayer for past engine states. It stores its snapshots in `folder`, inside the node's data
+/// directory.
 pub(crate) fn point_in_time(started: &Started, folder: &str) -> anyhow::Result<PointInTimeReplay> {
     let Started { description: configuration, node, .. } = started;
     let snapshots = archive::SnapshotStore::open(&configuration.data_of(node).join(folder))
@@ -274,7 +280,7 @@ pub(crate) fn trading_days(configuration: &Configuration) -> TradingDays {
     })
 }
 
-/// Reads how far the store is written, and retries while it cannot be reached.
+/// Reads the store's progress, retrying after transient errors.
 fn read_progress(
     store: &Store,
     cluster: u64,
@@ -331,7 +337,8 @@ impl FollowerNode for ReporterNode {
             self.receives_until = self.clock.now().saturating_add(WRITE_TIME);
         }
         if received == Received::Quiet {
-            // The next end of a day starts from a snapshot again.
+            // Free the replayed engine state while idle. The next end-of-day report starts from a snapshot
+            // again.
             drop(self.point_in_time.take());
         }
         let is_due = self.checkpoints.as_ref().is_some_and(|checkpoints| checkpoints.is_due(now, received));

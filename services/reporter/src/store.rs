@@ -1,4 +1,5 @@
-//! The store of the report files, and how far they are written.
+//! The report store, which is a directory or a bucket, and how the reporter derives its resume point from the
+//! files in it.
 
 use crate::bucket::Bucket;
 use crate::directory::Directory;
@@ -16,7 +17,7 @@ use std::io;
 use std::sync::Arc;
 use wire::calendar::Date;
 
-/// The name of the store among the problems that a node reports.
+/// The key under which store failures appear in the node's health status.
 pub(crate) const PROBLEM: &str = "store";
 
 /// Why reports cannot be read or written.
@@ -25,7 +26,7 @@ pub enum StoreError {
     /// The store cannot be opened.
     #[error("the reports cannot be kept at {place} (`store` in the section [reports]): {source}")]
     Place {
-        /// Its place as configured.
+        /// The configured path or URL.
         place: String,
         /// The reason.
         source: Box<dyn Error + Send + Sync>,
@@ -35,12 +36,12 @@ pub enum StoreError {
     Refused {
         /// The file or folder.
         what: String,
-        /// The operation, as a participle.
+        /// The operation as a past participle for the error message, such as "written".
         done: &'static str,
         /// The store's error.
         source: Box<dyn Error + Send + Sync>,
     },
-    /// A file has the name of a report but is none.
+    /// A file is named like a report but is not a valid one.
     #[error(
         "{path} in the report store has the name of a report, but is not one: {source}. Move it elsewhere"
     )]
@@ -91,9 +92,9 @@ impl StoreError {
     }
 }
 
-/// A place for files. Paths use slashes.
+/// A storage backend for report files. Paths are separated by slashes.
 pub(crate) trait Storage: fmt::Debug + fmt::Display + Send {
-    /// Stops waiting for answers soon after this process is told to stop.
+    /// Sets the shutdown signal, shortly after which pending requests are abandoned.
     fn set_shutdown(&mut self, shutdown: Shutdown);
 
     /// Writes whole files, replacing those of the same name. After an error any of them may have been
@@ -103,7 +104,7 @@ pub(crate) trait Storage: fmt::Debug + fmt::Display + Send {
     /// Reads a whole file.
     fn read(&self, path: &str) -> Result<Bytes, StoreError>;
 
-    /// The events that a file covers, if that is known without its content, which may be damaged.
+    /// A file's event range, if it is stored separately from the contents, which may be corrupt.
     fn stored_range(&self, _path: &str) -> Option<EventRange> {
         None
     }
@@ -145,7 +146,7 @@ impl Store {
         Ok(Self(Box::new(Bucket::of(files)?)))
     }
 
-    /// Stops waiting for answers soon after the process is told to stop.
+    /// Makes the store abandon pending requests shortly after `shutdown` is requested.
     #[must_use]
     pub fn until(mut self, shutdown: Shutdown) -> Self {
         self.0.set_shutdown(shutdown);
@@ -160,10 +161,10 @@ impl Store {
         self.0.write(files)
     }
 
-    /// Reads how far the store is written, from its files.
+    /// Finds the point at which to resume writing, from the store's newest files.
     ///
     /// # Errors
-    /// The store cannot be read, or has the reports of another cluster.
+    /// The store cannot be read, or holds another cluster's reports.
     pub fn progress(&self, cluster: u64) -> Result<StoreProgress, StoreError> {
         let (mut ranges, mut day) = (Vec::new(), None);
         for path in self.newest_files()? {
@@ -181,8 +182,9 @@ impl Store {
         Ok(StoreProgress::of(day, &ranges).unwrap_or_default())
     }
 
-    /// The files of the newest part. A part does not span days, so it belongs to the last day that has files; or, after a reset of
-    /// the log's time, to one of the days before those that lie in the future.
+    /// Lists the files of the newest part. Parts do not span days, so it is normally in the latest day that
+    /// has files. A reset of the log's time can leave older parts under future dates, so the search also
+    /// covers the last two days with files up to today.
     fn newest_files(&self) -> Result<Vec<String>, StoreError> {
         // The names sort by date.
         let mut days = BTreeSet::new();
@@ -203,7 +205,8 @@ impl Store {
                     }
                 }
             }
-            // An operator may have removed the files of a day but not its folders.
+            // Count only days that have files, since an operator may have deleted a day's files but left its
+            // folders.
             past_days += usize::from(has_files && *day <= today);
             if past_days == 2 {
                 break;
@@ -221,7 +224,7 @@ pub(crate) fn day_of(path: &str) -> Option<Date> {
     Some(Date { year: year.parse().ok()?, month: month.parse().ok()?, day: day.parse().ok()? })
 }
 
-/// The part of a file; `None` if it is no report.
+/// Parses a part's first event number from a file name. Returns `None` for any other file.
 pub(crate) fn part_number(path: &str) -> Option<u64> {
     let digits = path.rsplit('/').next()?.strip_suffix(".parquet")?;
     (digits.len() == 20).then(|| digits.parse().ok())?

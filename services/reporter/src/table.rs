@@ -7,7 +7,8 @@ use std::slice::IterMut;
 use std::sync::Arc;
 use wire::ClOrdId;
 
-/// The last column of every table. It has the values of a row that do not fit their columns, as a JSON object by column name.
+/// The last column of every table. It has the values of a row that do not fit their columns, as a JSON object
+/// by column name.
 const EXACT: &str = "exact";
 
 /// The type of a column.
@@ -15,7 +16,7 @@ const EXACT: &str = "exact";
 pub enum ColumnType {
     /// A whole number.
     Number,
-    /// A price, a value or money: digits before the point, and twelve behind it.
+    /// A price, notional value or sum of money, with twelve decimal places.
     Amount,
     /// UTF-8.
     Text,
@@ -57,7 +58,7 @@ pub(crate) enum Values {
     Numbers(Vec<i64>),
     /// In units of 10⁻¹².
     Amounts(Vec<i128>),
-    /// Concatenated, with the end of each text.
+    /// All strings concatenated, with the end offset of each.
     Texts {
         bytes: Vec<u8>,
         ends: Vec<usize>,
@@ -70,9 +71,11 @@ pub(crate) enum Values {
 pub struct Column {
     pub(crate) schema: ColumnSchema,
     pub(crate) values: Values,
-    /// 1 or 0 for each row: whether it has a value. Empty if the column is not optional.
+    /// Parquet's definition levels: 1 for each row with a value and 0 for each null. Empty for a required
+    /// column.
     pub(crate) present: Vec<i16>,
-    /// The member of [`EXACT`] for the last value, if that did not fit. It is taken when the row is complete.
+    /// The JSON member to add to the [`EXACT`] column if the current row's value did not fit. It is consumed
+    /// when the row is complete.
     exact: Option<String>,
     strings: Arc<Strings>,
 }
@@ -92,7 +95,8 @@ impl Column {
         unreachable!("column {} was made for its cells", self.schema.name)
     }
 
-    /// A rejected order may contain any number, and positions have no limit.
+    /// Appends an integer, saturating to 64 bits and recording the exact value on overflow. That can happen
+    /// because a rejected order may contain any number and positions are unbounded.
     pub(crate) fn number(&mut self, number: i128) {
         let fitted = i64::try_from(number).unwrap_or_else(|_| {
             self.note_exact(&number);
@@ -102,7 +106,8 @@ impl Column {
         values.push(fitted);
     }
 
-    /// Notes that the column has only the nearest value to this one.
+    /// Records the exact `value` for the row's `exact` column, because this column holds only an
+    /// approximation.
     pub(crate) fn note_exact(&mut self, value: &dyn Display) {
         self.exact = Some(format!("\"{}\":\"{value}\"", self.schema.name));
     }
@@ -124,7 +129,7 @@ impl Column {
         ends.push(bytes.len());
     }
 
-    /// An id, or the name of an account.
+    /// Appends a client id or account name, resolving a hashed key to its original string if known.
     pub(crate) fn id(&mut self, key: ClOrdId) {
         match self.strings.get(&key).map(|Bytes(string)| String::from_utf8_lossy(string).into_owned()) {
             Some(string) => self.unicode(&string),
@@ -204,7 +209,7 @@ impl TableData {
         Self { columns: schema::<R>().into_iter().map(Column::new).collect(), rows: 0 }
     }
 
-    /// Sets the strings of the keys in its rows.
+    /// Supplies the original strings for the hashed long ids in this table's rows.
     pub(crate) fn with_strings(mut self, strings: Strings) -> Self {
         let strings = Arc::new(strings);
         self.columns.iter_mut().for_each(|column| column.strings = Arc::clone(&strings));

@@ -1,4 +1,5 @@
-//! Statements of providers and banks, and their reconciliation with a ledger. The crate has no database and no network.
+//! Statements of providers and banks, and their reconciliation with a ledger. The crate has no database and
+//! no network.
 
 #![forbid(unsafe_code)]
 

@@ -1,4 +1,5 @@
-//! Counts each movement once: finds the lines that are new, and those that a bank has withdrawn, and books their fees.
+//! Deduplicates statement lines so that each movement is counted once, even if files overlap or are imported
+//! again. Also finds the lines that a bank's correction withdraws, and creates the postings for fees.
 
 use super::history::{LineId, LineKey, LineRecord, OpenLine, Origin, Revisable};
 use super::{Map, Outcome, Posting, ReadStatement, Reading, Settings};
@@ -48,7 +49,8 @@ impl Files {
         self.0.iter().filter_map(|prepared| prepared.statement.first_day()).min()
     }
 
-    /// The ids whose records a reconciliation after these statements needs, in ascending order.
+    /// The sorted ids of the stored line records that the caller must load to reconcile these files.
+    /// `earlier` lists the statements imported before.
     #[must_use]
     pub fn line_ids(&self, earlier: &[Summary]) -> Vec<LineId> {
         let old_batches = OldBatches::of(earlier);
@@ -71,14 +73,15 @@ impl Files {
     }
 }
 
-/// What a line has in common with its copies in other files. Stored records depend on these strings.
+/// The deduplication key of a line, shared by its copies in other files. Hashes of these strings are stored,
+/// so their format must not change.
 fn identity(statement: &Statement, line: &Line) -> String {
     let Statement { format, account, currency, name, .. } = statement;
     let (id, net) = (line.id.as_deref().unwrap_or_default(), line.net.to_text(*currency));
     match format {
         Format::Stripe if line.id.is_some() => format!("Stripe {id}"),
-        // Adyen repeats its fee labels in each batch, and a payment's references in each instalment. Its dates depend on
-        // the time zone of the download.
+        // Include the batch, because Adyen repeats its fee labels in every batch and a payment's references
+        // in every instalment. Omit the date, which depends on the time zone of the download.
         Format::Adyen if statement.number.is_some() => {
             format!("Adyen {account} {name} {currency} {id} {net} {}", line.description)
         }
@@ -89,7 +92,8 @@ fn identity(statement: &Statement, line: &Line) -> String {
     }
 }
 
-/// Whether a second equal line in this statement is a copy. Lines that balances or control totals count are real.
+/// Whether this line can legitimately occur only once in its statement, making a second one a duplicate.
+/// Where balances or control totals cover the lines, identical lines are separate movements.
 fn is_unique(statement: &Statement, line: &Line) -> bool {
     line.id.is_some()
         && match statement.format {
@@ -105,12 +109,14 @@ fn day_id(summary: &Summary) -> LineId {
     LineId::of(&format!("{} {} {}", summary.account, summary.currency, summary.last))
 }
 
-/// The id under which a line of Adyen was stored before schema 5. It lacks the batch.
+/// The id under which an Adyen line was stored before database schema 5. Unlike the current id, it does not
+/// include the batch.
 fn old_adyen_id(line: &Line) -> Option<LineId> {
     line.id.as_ref().map(|id| LineId::of(&format!("Adyen {id}")))
 }
 
-/// The batches of Adyen that were read before schema 5.
+/// The Adyen batches imported before database schema 5, by account and name. Their lines are stored under
+/// `old_adyen_id`.
 struct OldBatches(BTreeSet<(String, String)>);
 
 impl OldBatches {
@@ -124,20 +130,21 @@ impl OldBatches {
     }
 }
 
-/// The lines of some files, sorted by whether they count.
+/// The result of deduplication: the imported lines, classified as new, repeated, duplicated or withdrawn.
 #[derive(Default)]
 pub(super) struct Counted<'a> {
-    /// The statements, the numbers of lines, and the postings of fees.
+    /// The partial outcome so far: statements read, line counts and fee postings.
     pub(super) outcome: Outcome,
     /// The earlier statements, then the new ones.
     pub(super) statements: Vec<Summary>,
     pub(super) earlier_statements: usize,
     pub(super) fresh: Vec<OpenLine<'a>>,
-    /// Lines of providers that were read before. This report may have more columns.
+    /// Provider lines that were imported before. They are kept because this report may have extra columns
+    /// that help to match them.
     pub(super) repeated: Vec<(LineKey, &'a Line)>,
-    /// Copies within one file.
+    /// Lines that occur more than once in a file although they should be unique.
     pub(super) duplicates: Vec<(Arc<Origin>, &'a Line)>,
-    /// Lines whose pay-out is named for the first time.
+    /// Lines that are attributed to a pay-out for the first time.
     pub(super) itemized: Vec<(Currency, &'a Line)>,
     pub(super) withdrawn: BTreeSet<LineKey>,
     /// Corrections of statements that were stored before schema 5, whose lines cannot be withdrawn.
@@ -150,7 +157,7 @@ struct Counter<'a, 's> {
     settings: &'s Settings,
     records: Map<LineId, LineRecord>,
     changed: Vec<LineId>,
-    /// The stored lines of each day that can be corrected.
+    /// The ids of the stored lines that a bank correction could withdraw, grouped by account and day.
     days: BTreeMap<LineId, Vec<LineId>>,
     corrections: Corrections,
     old_batches: OldBatches,
@@ -164,7 +171,7 @@ pub(super) fn count<'a>(
 ) -> Counted<'a> {
     let mut keys: BTreeSet<String> = earlier.iter().map(|summary| summary.key.clone()).collect();
     let is_new = |Prepared { summary, digest, .. }: &Prepared| {
-        // Before schema 5 the key of a BAI2 statement was its digest.
+        // Also look up the bare digest, which was a BAI2 statement's key before database schema 5.
         (summary.replaces || !keys.contains(digest)) && keys.insert(summary.key.clone())
     };
     let are_new: Vec<bool> = files.0.iter().map(is_new).collect();
@@ -202,7 +209,7 @@ pub(super) fn count<'a>(
     counted
 }
 
-/// What a line costs. The net amount of a fee's own line includes the tax on it.
+/// The fee to book for a line. A standalone fee line uses its net amount, which includes the tax on the fee.
 fn fee_of(line: &Line) -> Amount {
     if line.kind == LineKind::Fee { -line.net } else { line.fee }
 }
@@ -279,14 +286,16 @@ impl<'a> Counter<'a, '_> {
         self.book_fees(prepared, fees, is_whole);
     }
 
-    /// Whether lines of this bank statement that equal earlier ones are the same movements.
+    /// Whether this bank statement overlaps an earlier one, in which case identical lines are the same
+    /// movements instead of new ones.
     fn overlaps(&self, Prepared { statement, summary, ids, .. }: &Prepared) -> bool {
         let lines = statement.lines.iter().zip(ids);
         let mut equal = lines.filter(|(_, id)| self.records.contains_key(*id)).peekable();
         if equal.peek().is_none() {
             return false;
         }
-        // The balances of consecutive statements cannot reveal shared lines that make zero.
+        // If the shared lines sum to zero, overlapping statements look consecutive by their balances, so rely
+        // on their dates instead.
         let makes_zero = equal.map(|(line, _)| line.net).sum::<Amount>().is_zero();
         self.counted.statements.iter().rev().any(|known| {
             (known.currency, &known.account) == (summary.currency, &summary.account)
@@ -295,7 +304,8 @@ impl<'a> Counter<'a, '_> {
         })
     }
 
-    /// Withdraws the lines of a day that its correction lacks, and returns their fees.
+    /// Applies a bank's correction: withdraws the day's stored lines that it no longer contains, and returns
+    /// their total fees.
     fn withdraw(&mut self, Prepared { summary, ids, .. }: &Prepared) -> Amount {
         let is_old =
             |known: &Summary| known.counted.is_none() && known.account_day() == summary.account_day();
@@ -326,7 +336,8 @@ impl<'a> Counter<'a, '_> {
         if fees.is_zero() {
             return;
         }
-        // One id must never stand for two amounts.
+        // The posting id is an idempotency key, so it must never be reused with another amount. Include the
+        // amount if only part of the statement's fees is booked, or the day was corrected.
         let id = if is_whole {
             uuid_of(&["fees", digest])
         } else {
@@ -346,7 +357,8 @@ impl<'a> Counter<'a, '_> {
 
 /// The days for which statements were read.
 pub(super) struct Coverage {
-    /// For each currency that buyers paid in: the days, and the title of the last statement.
+    /// For each currency: the range of days that provider statements cover, and the title of the latest one.
+    /// Includes currencies that payments were converted from.
     providers: BTreeMap<Currency, (RangeInclusive<Date>, String)>,
     fetched: Option<RangeInclusive<Date>>,
     last_bank_days: BTreeMap<Currency, Date>,
@@ -381,7 +393,7 @@ impl Coverage {
         coverage
     }
 
-    /// The days for which the provider has reported movements in this currency, and a statement to name.
+    /// The days that the provider's data covers in `currency`, and a statement title to cite in mismatches.
     pub(super) fn of_provider(&self, currency: Currency) -> Option<(RangeInclusive<Date>, &str)> {
         match (self.providers.get(&currency), &self.fetched) {
             (Some((days, title)), fetched) => Some((span(days, fetched.as_ref().unwrap_or(days)), title)),

@@ -1,4 +1,5 @@
-//! Finds the entry of the ledger that a line is about.
+//! Matches statement lines to ledger entries by their references, and classifies the mismatch when no entry
+//! agrees.
 
 use super::history::OpenLine;
 use super::{Class, Disposition, Entry, EntryState, Map, Mismatch};
@@ -6,36 +7,41 @@ use crate::statement::{Line, LineKind};
 use payments_values::money::Amount;
 use std::cmp::Reverse;
 
-/// Shorter words of a description are no references: they would match by chance.
+/// The minimum length for a word of a description to be tried as a reference. Shorter words would match by
+/// chance.
 const SHORTEST_WORD: usize = 6;
-/// How many entries are compared for one reference. More would make the time quadratic.
+/// The maximum number of entries examined per reference. Without a limit, a very common reference would make
+/// matching quadratic.
 const MAX_CANDIDATES: usize = 32;
-/// Beginnings of Stripe's ids of which a movement has only one.
+/// Prefixes of Stripe ids that identify a movement. A movement has at most one id of each kind, so differing
+/// ids rule out a match.
 const EXCLUSIVE_PREFIXES: [&str; 7] = ["pi_", "ch_", "py_", "re_", "pyr_", "tr_", "trr_"];
 
-/// The entries by their references, and which of them a line has taken.
+/// An index of ledger entries by reference, which also tracks the entries already matched to a line.
 pub(super) struct Ledger<'a> {
     entries: &'a [Entry],
-    /// Each list is sorted by amount.
+    /// The indexes of the entries with each reference. Lists longer than `MAX_CANDIDATES` are sorted by
+    /// amount.
     by_reference: Map<String, Vec<usize>>,
-    /// How many entries with a common reference and this amount are known to be taken.
+    /// For a very common reference and an amount, how many leading entries are already matched, so that later
+    /// searches can skip them.
     skipped: Map<(String, Amount), usize>,
     is_claimed: Vec<bool>,
 }
 
-/// An entry that a line names, and by how many references.
+/// A ledger entry that may match a line. `hits` counts the references that they share.
 #[derive(Clone, Copy)]
 struct Candidate {
     index: usize,
     hits: usize,
 }
 
-/// References are compared without case, since some formats have upper case only.
+/// Normalises a reference for comparison. Case is ignored because some formats are upper case only.
 pub(super) fn key(reference: &str) -> String {
     reference.trim().to_uppercase()
 }
 
-/// Whether an entry of this kind can be the ledger's side of a line.
+/// Whether a statement line of kind `line` can match a ledger entry of kind `entry`.
 fn fits(line: LineKind, entry: LineKind) -> bool {
     use LineKind as K;
     match line {
@@ -47,9 +53,10 @@ fn fits(line: LineKind, entry: LineKind) -> bool {
     }
 }
 
-/// Whether both name different payments, refunds or transfers, whatever else they share.
+/// Whether the line and the entry carry different Stripe ids of the same kind, which rules out a match even
+/// if other references agree.
 fn contradicts(line: &Line, entry: &Entry) -> bool {
-    // A bank's batch may name thousands of payments.
+    // Skip the check for a bank's batch line, which may reference thousands of payments.
     line.references.len() <= MAX_CANDIDATES
         && EXCLUSIVE_PREFIXES.iter().any(|prefix| {
             let mut in_line = line.references.iter().filter(|id| id.starts_with(prefix)).peekable();
@@ -66,7 +73,8 @@ fn amount_for(open: &OpenLine<'_>, entry: &Entry) -> Option<Amount> {
         return Some(in_file.0);
     }
     match entry.in_balance {
-        // Files name the whole dispute as the original amount of each of its transactions.
+        // Compare in the provider's balance currency. The line's original amount is unusable here, because
+        // reports repeat a dispute's full amount on each of its transactions.
         Some(reported) => (reported == in_file).then_some(entry.amount),
         None => {
             open.line.original.filter(|(_, original)| *original == entry.currency).map(|(amount, _)| amount)
@@ -97,7 +105,8 @@ impl<'a> Ledger<'a> {
         !self.is_claimed[index] && self.entries[index].state != EntryState::Settled
     }
 
-    /// Adds the entries with this reference. Of very many, those are taken that have the line's amount and are free.
+    /// Appends the entries with `reference` to `found`. For a very common reference, takes only
+    /// `MAX_CANDIDATES` of them, starting at the first unmatched entry with `amount`.
     fn find(&mut self, reference: &str, amount: Amount, found: &mut Vec<usize>) {
         let reference = key(reference);
         let Some(list) = self.by_reference.get(&reference) else { return };
@@ -113,7 +122,8 @@ impl<'a> Ledger<'a> {
         self.skipped.insert((reference, amount), at - first);
     }
 
-    /// The entries that a line names: by its references, else by words of its text.
+    /// Finds the entries that share a reference with `line`. If there are none, tries the words of its
+    /// description.
     fn candidates(&mut self, line: &Line) -> Vec<Candidate> {
         let mut found = Vec::new();
         if self.entries.is_empty() {
@@ -141,18 +151,19 @@ impl<'a> Ledger<'a> {
         (is_adjustment || fits(line.kind, entry.kind)) && !contradicts(line, entry)
     }
 
-    /// Whether the ledger has a movement of this kind that the line names.
+    /// Whether the line references a ledger entry of a compatible kind.
     pub(super) fn knows(&mut self, line: &Line) -> bool {
         self.candidates(line).into_iter().any(|candidate| self.can_be(line, candidate))
     }
 
-    /// Whether the ledger has a pay-out with this id of the provider.
+    /// Whether the ledger has a pay-out with the provider's id `id`.
     pub(super) fn knows_pay_out(&self, id: &str) -> bool {
         let found = self.by_reference.get(&key(id)).into_iter().flatten();
         found.into_iter().any(|index| self.entries[*index].kind == LineKind::PayOut)
     }
 
-    /// Takes the booked entry that agrees with the line, if there is one.
+    /// Finds the best unmatched, booked entry that agrees with the line in kind and amount, and marks it as
+    /// matched.
     pub(super) fn claim_equal(&mut self, open: &OpenLine<'_>) -> Option<&'a Entry> {
         let candidates = self.candidates(&open.line).into_iter().filter(|candidate| {
             let entry = &self.entries[candidate.index];
@@ -166,7 +177,8 @@ impl<'a> Ledger<'a> {
         Some(&self.entries[index])
     }
 
-    /// Says what is wrong with a line that no entry agrees with. Also returns the entry that the line takes even so.
+    /// Classifies the mismatch for a line that has no exact match. If an unmatched entry comes close, also
+    /// claims and returns that entry.
     pub(super) fn compare(&mut self, open: &OpenLine<'_>, may_claim: bool) -> (Mismatch, Option<&'a Entry>) {
         let (entries, line) = (self.entries, &*open.line);
         let candidates = self.candidates(line);
@@ -220,7 +232,7 @@ impl<'a> Ledger<'a> {
         (about(open, entry, class, disposition, explanation), Some(entry))
     }
 
-    /// The booked entries that no line has taken.
+    /// The booked entries that no line has matched.
     pub(super) fn unclaimed(&self) -> impl Iterator<Item = &'a Entry> {
         let free = self.entries.iter().zip(&self.is_claimed).filter(|(_, is_claimed)| !**is_claimed);
         free.map(|(entry, _)| entry).filter(|entry| entry.state == EntryState::Booked)

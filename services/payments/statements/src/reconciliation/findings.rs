@@ -1,4 +1,5 @@
-//! Which mismatches appear, stay and close. One that a person has closed never opens again.
+//! Tracks mismatches across reconciliations: raises new ones, updates open ones, and closes those that are
+//! explained. A reconciliation never reopens a mismatch that a person has closed.
 
 use super::counting::Counted;
 use super::history::{Booking, MismatchName, Origin, Resolution, StoredMismatches};
@@ -8,12 +9,12 @@ use crate::statement::continuity::{self, Gap, Summary};
 use payments_values::money::Amount;
 use std::collections::BTreeSet;
 
-/// The statement of mismatches that are about a booking by hand.
+/// The placeholder statement name for mismatches about manual bookings.
 const BOOKINGS: &str = "bookings by hand";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// The index in [`Findings::earlier`].
+    /// Still open from an earlier reconciliation, at this index in [`Findings::earlier`].
     Open(usize),
     ClosedByPerson,
     Automatic,
@@ -26,13 +27,14 @@ pub(super) struct Findings {
     /// The earlier mismatches that are still open.
     earlier: Vec<Option<(String, Mismatch)>>,
     raised: Vec<Mismatch>,
-    /// The last ordinal that was tried for mismatches that equal the one with this id.
+    /// The last ordinal used to tell identical mismatches apart, keyed by the id of the first one.
     ordinals: Map<String, u32>,
     explained: BTreeSet<String>,
-    /// The gaps that exist now, and the titles of the statements whose gaps cannot be found again.
+    /// The mismatch ids of the gaps that still exist. Gaps at `old_statements`, which predate database schema
+    /// 5, cannot be recomputed and so are never closed automatically.
     gaps: BTreeSet<String>,
     old_statements: BTreeSet<String>,
-    /// The entries that are booked, and that no file contains.
+    /// The ids of booked ledger entries that no statement contains.
     unreported: BTreeSet<String>,
     resolutions: Vec<(String, Resolution)>,
     resolved: usize,
@@ -83,7 +85,8 @@ impl Mismatch {
         }
     }
 
-    /// Equal mismatches would share one id, and one row in the database.
+    /// Appends the ordinal to the reference, because identical mismatches would otherwise share one id and
+    /// one database row.
     fn with_ordinal(mut self, ordinal: u32) -> Self {
         if ordinal > 1 {
             self.reference = format!("{} ({ordinal})", self.reference);
@@ -111,7 +114,8 @@ impl Findings {
             resolutions: Vec::new(),
             resolved: 0,
         };
-        // Undoing a booking opens its mismatch, which a file may have explained since.
+        // Reversing a manual booking reopens its mismatch. Close it again if a statement has explained it in
+        // the meantime.
         for id in findings.explained.clone() {
             findings.resolve(&id, Resolution::Explained);
         }
@@ -122,12 +126,12 @@ impl Findings {
         self.states.get(id) == Some(&State::ClosedByPerson)
     }
 
-    /// Whether it is open, or a person has closed it.
+    /// Whether the mismatch is open from an earlier reconciliation or was closed by a person.
     pub(super) fn was_reported(&self, id: &str) -> bool {
         matches!(self.states.get(id), Some(State::Open(_) | State::ClosedByPerson))
     }
 
-    /// Adds a mismatch that is new, even if an equal one exists.
+    /// Raises a new mismatch. If an identical one exists, the new one gets the next free ordinal.
     pub(super) fn raise(&mut self, mut mismatch: Mismatch) -> MismatchName {
         let mut name = MismatchName { id: mismatch.id(), ordinal: 1 };
         if self.states.contains_key(&name.id) {
@@ -143,7 +147,8 @@ impl Findings {
         name
     }
 
-    /// Replaces the mismatch of a line by what is known now.
+    /// Updates a line's existing mismatch with the latest diagnosis. If its id or its need for review
+    /// changes, a new mismatch supersedes the old one.
     pub(super) fn update(&mut self, before: &MismatchName, mismatch: Mismatch) -> MismatchName {
         let now = mismatch.clone().with_ordinal(before.ordinal);
         let is_same = now.id() == before.id;
@@ -166,7 +171,8 @@ impl Findings {
         before.clone()
     }
 
-    /// Closes a mismatch if it is open. That it is explained is recorded even if a person has closed it.
+    /// Closes a mismatch if it is open. An explanation is recorded even if a person has already closed it, so
+    /// that a now redundant manual booking can be detected.
     pub(super) fn resolve(&mut self, id: &str, resolution: Resolution) {
         let Some(state) = self.states.get_mut(id) else { return };
         let is_news = resolution == Resolution::Explained && self.explained.insert(id.to_owned());
@@ -179,7 +185,8 @@ impl Findings {
         self.resolutions.push((id.to_owned(), resolution));
     }
 
-    /// Reports a condition that each reconciliation finds again, unless it was reported before. Returns the id.
+    /// Raises a mismatch unless it was already reported, and returns its id. Used for conditions that every
+    /// reconciliation rediscovers.
     fn report(&mut self, mismatch: Mismatch) -> String {
         let id = mismatch.id();
         if self.was_reported(&id) { id } else { self.raise(mismatch).id }
@@ -193,7 +200,8 @@ impl Findings {
         }
     }
 
-    /// Reports what the files alone show.
+    /// Reports the problems that are visible without the ledger: gaps, duplicate lines, and corrections that
+    /// cannot be applied.
     pub(super) fn of_files(&mut self, counted: &Counted<'_>) {
         for gap in continuity::gaps(&counted.statements) {
             let id = self.report(describe(&gap));
@@ -219,7 +227,7 @@ impl Findings {
         }
     }
 
-    /// Whether a mismatch is about a gap or a missing entry that is gone.
+    /// Whether the mismatch reported a gap, or an entry missing from the statements, that no longer exists.
     fn is_gone(&self, id: &str, mismatch: &Mismatch) -> bool {
         match (mismatch.class, &mismatch.known) {
             (Class::Gap, _) => !self.gaps.contains(id) && !self.old_statements.contains(&mismatch.statement),
@@ -228,11 +236,12 @@ impl Findings {
         }
     }
 
-    /// Closes what is gone, and reports money that was booked by hand and then by a file. Call it last.
+    /// Reports manual bookings that a later statement has made redundant, and closes mismatches whose cause
+    /// has disappeared. Call this after all other checks.
     pub(super) fn of_bookings(&mut self, bookings: &[Booking]) {
         let mut doubled = BTreeSet::new();
         for Booking { id, mismatch_id, mismatch, amount, currency } in bookings {
-            // A booking may itself close a mismatch about a booking.
+            // Skip manual bookings that themselves close a mismatch about another manual booking.
             if mismatch.statement != BOOKINGS
                 && (self.explained.contains(mismatch_id) || self.is_gone(mismatch_id, mismatch))
             {
@@ -262,7 +271,7 @@ impl Findings {
         gone.iter().for_each(|id| self.resolve(id, Resolution::Explained));
     }
 
-    /// Adds the mismatches to the outcome, and returns those that no longer stand.
+    /// Adds the open and new mismatches to `outcome`, and returns those that were resolved.
     pub(super) fn finish(mut self, outcome: &mut Outcome) -> Vec<(String, Resolution)> {
         let earlier: Vec<Mismatch> =
             self.earlier.into_iter().flatten().map(|(_, mismatch)| mismatch).collect();

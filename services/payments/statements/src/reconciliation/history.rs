@@ -1,4 +1,4 @@
-//! What one reconciliation leaves to the next.
+//! The state that persists between reconciliations. The caller loads and stores it.
 
 use super::{Entry, Mismatch};
 use crate::statement::continuity::Summary;
@@ -11,12 +11,13 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// The state after all earlier reconciliations. The default is that of the first one.
+/// The state left by all earlier reconciliations. Use the default for the first one.
 #[derive(Debug, Default)]
 pub struct History {
     /// All statements, in the order in which they were read.
     pub statements: Vec<Summary>,
-    /// The records of [`super::Files::line_ids`] and of [`super::Files::corrected_days`].
+    /// The stored line records for the ids in [`super::Files::line_ids`] and the days in
+    /// [`super::Files::corrected_days`].
     pub lines: Vec<(LineId, LineRecord)>,
     /// Lines that are not explained yet.
     pub open_lines: Vec<OpenLine<'static>>,
@@ -24,7 +25,7 @@ pub struct History {
     pub pay_outs: Vec<PayOut>,
     /// The mismatches.
     pub mismatches: StoredMismatches,
-    /// Bookings by hand that are in effect.
+    /// The manual bookings that are in effect.
     pub bookings: Vec<Booking>,
     /// The days that were fetched from the provider's API, in all currencies.
     pub fetched: Option<RangeInclusive<Date>>,
@@ -45,16 +46,16 @@ pub struct Changes<'a> {
     pub pay_outs: Vec<PayOut>,
     /// Entries that a line has settled.
     pub settled: Vec<&'a Entry>,
-    /// Mismatches that no longer stand.
+    /// The ids of resolved mismatches, each with the reason.
     pub resolutions: Vec<(String, Resolution)>,
 }
 
-/// The hash of what identifies a line. Equal lines share it.
+/// The hash of a statement line's identifying fields. Identical lines have the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LineId(pub u128);
 
 impl LineId {
-    /// The id of this identity.
+    /// Hashes a line's identity string.
     #[must_use]
     pub fn of(identity: &str) -> Self {
         let hash = digest(&SHA256, identity.as_bytes());
@@ -74,12 +75,12 @@ impl fmt::Display for LineId {
     }
 }
 
-/// One of the equal lines of a [`LineId`].
+/// Identifies one statement line among those that share a [`LineId`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LineKey {
-    /// What they share.
+    /// The id shared by all identical lines.
     pub id: LineId,
-    /// Which one it is, from 1.
+    /// This line's ordinal among the identical lines, starting at 1.
     pub occurrence: u32,
 }
 
@@ -98,14 +99,14 @@ impl fmt::Display for LineKey {
     }
 }
 
-/// How often equal lines were counted.
+/// The deduplication record for the lines that share one id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LineRecord {
-    /// The number of lines.
+    /// How many identical lines have been counted as separate movements.
     pub count: u32,
-    /// Whether the line was added to the pay-out that contains it.
+    /// Whether the line's amount has been added to its pay-out's itemized total.
     pub is_itemized: bool,
-    /// What is needed to undo it, if the bank can withdraw it.
+    /// The data needed to reverse the line, if its format allows the bank to withdraw it.
     pub revisable: Option<Box<Revisable>>,
 }
 
@@ -114,7 +115,7 @@ pub struct LineRecord {
 pub struct Revisable {
     /// The hash of its account and day.
     pub day: LineId,
-    /// For each of the equal lines, the creation of the latest file that has it.
+    /// For each identical line, the creation time of the newest file that contains it.
     pub created: Vec<String>,
     /// The fee that was booked for it.
     pub fee: Amount,
@@ -135,16 +136,18 @@ pub struct Origin {
     pub number: Option<u32>,
 }
 
-/// A line that each reconciliation tries again, since a later file or entry may explain it.
+/// An unmatched statement line. Every reconciliation retries it, since a later file or ledger entry may
+/// explain it.
 #[derive(Clone, Debug)]
 pub struct OpenLine<'a> {
-    /// Which line it is.
+    /// The line's unique key.
     pub key: LineKey,
     /// Its statement.
     pub origin: Arc<Origin>,
     /// Its content.
     pub line: Cow<'a, Line>,
-    /// Its mismatch. A carried balance has none while the other batch is still to come.
+    /// The mismatch raised for this line. A carried balance has none while its counterpart's batch has not
+    /// been imported.
     pub mismatch: Option<MismatchName>,
     /// Whether it was booked as the arrival of a pay-out.
     pub is_booked: bool,
@@ -152,12 +155,12 @@ pub struct OpenLine<'a> {
     pub is_closed: bool,
 }
 
-/// Names a stored mismatch.
+/// A reference to a stored mismatch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MismatchName {
     /// Its id.
     pub id: String,
-    /// Tells equal mismatches apart, from 1.
+    /// Distinguishes otherwise identical mismatches, starting at 1.
     pub ordinal: u32,
 }
 
@@ -168,30 +171,32 @@ pub struct PayOut {
     pub id: String,
     /// The currency.
     pub currency: Currency,
-    /// Words that the bank's line may contain: the ids, and last the provider's name.
+    /// Strings to look for in the bank's line: the pay-out's ids, followed by the provider's name.
     pub references: Vec<String>,
-    /// The day on which it left.
+    /// The day on which the provider sent the pay-out.
     pub date: Date,
-    /// The amount of its own line, if one was read.
+    /// The amount of the pay-out's own line in the provider's report, if that line has been imported.
     pub stated: Option<Amount>,
-    /// The sum of the lines that name it in a column.
+    /// The net total of the lines that reports attribute to this pay-out.
     pub itemized: Amount,
-    /// Whether it has arrived or come back.
+    /// Whether the pay-out has reached the bank or been returned to the provider.
     pub is_finished: bool,
-    /// The bank's line and its amount.
+    /// The bank statement line matched as this pay-out's arrival, and its amount.
     pub arrival: Option<(LineKey, Amount)>,
     /// Whether a person has accepted that the bank received another amount.
     pub is_accepted: bool,
-    /// It left an account of the ledger, which has booked it. Its arrival needs no posting.
+    /// Whether the ledger has already booked this pay-out from one of its accounts. If so, its arrival needs
+    /// no posting.
     pub is_in_ledger: bool,
-    /// How often the bank has withdrawn a line that was its arrival.
+    /// How many times the bank has withdrawn a line that was matched as this pay-out's arrival.
     pub withdrawals: u32,
-    /// The id of the mismatch about it.
+    /// The id of the mismatch raised for this pay-out, if any.
     pub mismatch: Option<String>,
 }
 
 impl PayOut {
-    /// What the bank should receive. Reports may hold only some of the lines that name it, so its own line counts first.
+    /// The amount that the bank should receive. The stated amount takes precedence, because the imported
+    /// reports may contain only some of the itemized lines.
     #[must_use]
     pub fn amount(&self) -> Amount {
         self.stated.unwrap_or(self.itemized)
@@ -201,22 +206,22 @@ impl PayOut {
 /// The mismatches of earlier reconciliations, by their ids.
 #[derive(Debug, Default)]
 pub struct StoredMismatches {
-    /// Those that wait for people.
+    /// Mismatches awaiting manual review.
     pub open: Vec<(String, Mismatch)>,
-    /// Those that people have closed, and that must never open again.
+    /// Mismatches closed by a person, which a reconciliation must never reopen.
     pub closed_by_people: Vec<String>,
-    /// Those that never needed people.
+    /// Mismatches handled automatically, without review.
     pub automatic: Vec<String>,
-    /// Those of `open` and `closed_by_people` that a later file has explained.
+    /// The mismatches in `open` or `closed_by_people` that a later file has explained.
     pub explained: Vec<String>,
 }
 
-/// Why a mismatch no longer stands.
+/// How a mismatch was resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resolution {
     /// A later file or entry explains it, or the bank has withdrawn its line.
     Explained,
-    /// More is known now, and another mismatch says it.
+    /// Another mismatch with a more accurate diagnosis has replaced it.
     Superseded,
 }
 

@@ -1,4 +1,4 @@
-//! A ledger as a CSV file, for those who keep it elsewhere.
+//! Reads ledger entries from a CSV file, for reconciling a ledger that is kept outside Lockstep.
 //!
 //! ```csv
 //! id,kind,amount,currency,date,references,fee

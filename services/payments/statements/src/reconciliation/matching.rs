@@ -1,7 +1,8 @@
-//! Explains new lines, and those that earlier reconciliations left open.
+//! Matches new and previously unmatched statement lines to ledger entries, pay-outs or each other.
 //!
-//! Each rule sees all lines before the next, less certain rule sees any. The order of the lines therefore does not
-//! decide which one gets an entry or a pay-out.
+//! The rules run from most to least certain, and each one processes all lines before the next begins. A weak
+//! match on an early line therefore cannot take the entry or pay-out that a later line matches with more
+//! certainty.
 
 use super::counting::{Counted, Coverage};
 use super::entries::{self, Ledger};
@@ -26,21 +27,21 @@ pub(super) struct Matcher<'a, 'r> {
     pub(super) changes: &'r mut Changes<'a>,
 }
 
-/// A line that no rule has decided yet.
+/// A statement line that no rule has matched yet.
 struct Item<'a> {
     open: OpenLine<'a>,
-    /// Whether an earlier reconciliation has stored it.
+    /// Whether an earlier reconciliation stored this line as open.
     is_stored: bool,
-    /// Whether the stored line differs from this one.
+    /// Whether the line must be saved if it stays open, because it is new or has changed.
     is_changed: bool,
 }
 
-/// What the provider has converted from one currency to another in one statement.
+/// The totals that the provider converted from one currency to another within one statement.
 #[derive(Default)]
 struct Conversion {
     from: Amount,
     to: Amount,
-    /// A sum of the lines' keys, which does not depend on their order.
+    /// An order-independent hash of the converted lines' keys, from which the posting ids are derived.
     lines: u128,
 }
 
@@ -83,7 +84,8 @@ impl<'a> Matcher<'a, '_> {
         self.changes.pay_outs = self.pay_outs.into_changed();
     }
 
-    /// Applies a rule, which returns the line unless it has decided it.
+    /// Applies `rule` to each remaining line. The rule returns `None` if it has handled the line, and
+    /// otherwise hands it back.
     fn apply(
         &mut self,
         items: &mut [Option<Item<'a>>],
@@ -94,7 +96,8 @@ impl<'a> Matcher<'a, '_> {
         }
     }
 
-    /// The stored lines that the bank has not withdrawn, with what their copies in the new files add to them.
+    /// Prepares the stored open lines for matching. Lines that the bank has withdrawn are undone, and the
+    /// rest gain any extra references or original amounts from their copies in the new files.
     fn reopen(&mut self, stored: Vec<OpenLine<'static>>, counted: &Counted<'a>) -> Vec<Option<Item<'a>>> {
         let mut items = Vec::with_capacity(stored.len());
         for mut open in stored {
@@ -137,16 +140,18 @@ impl<'a> Matcher<'a, '_> {
         self.explain(item);
     }
 
-    /// Adds a new line, unless it needs nothing to explain it.
+    /// Queues a new line for matching, or counts it as explained if it needs no counterpart, as with a fee.
     fn admit(&mut self, open: OpenLine<'a>, items: &mut Vec<Option<Item<'a>>>) {
         let line = &*open.line;
         let needs_entry = match line.kind {
             LineKind::Fee => false,
-            // The provider still owes what it holds in reserve.
+            // A reserve does not change what the provider owes, so match it only if the ledger has an entry
+            // for it.
             LineKind::Reserve => self.ledger.knows(line),
             LineKind::PayOut => {
                 let is_in_ledger = self.ledger.knows(line);
-                // A ledger that has entries of banks has the arrival too.
+                // Track the pay-out until it reaches the bank, unless the ledger has it and also records bank
+                // movements. Its arrival is then a ledger entry of its own.
                 if !(is_in_ledger && self.settings.has_bank_entries) {
                     self.pay_outs.add_stated(&open, is_in_ledger);
                 }
@@ -160,7 +165,7 @@ impl<'a> Matcher<'a, '_> {
         self.outcome.explained += 1;
     }
 
-    /// Ends a line. What was said about it stays.
+    /// Removes a line from the stored open lines, without resolving its mismatch.
     fn finish(&mut self, item: &Item<'a>) {
         if item.is_stored {
             self.changes.finished_lines.push(item.open.key);
@@ -175,7 +180,7 @@ impl<'a> Matcher<'a, '_> {
         self.finish(item);
     }
 
-    /// Says what is wrong with a line, unless a person has dealt with it.
+    /// Raises or updates the line's mismatch, unless a person has closed it.
     fn report(&mut self, item: &mut Item<'a>, mismatch: Mismatch) {
         let name = match &item.open.mismatch {
             _ if item.open.is_closed => return,
@@ -220,7 +225,7 @@ impl<'a> Matcher<'a, '_> {
 
     fn find_pay_out(&mut self, mut item: Item<'a>, evidence: Evidence) -> Option<Item<'a>> {
         let open = &mut item.open;
-        // What a person has dealt with is not taken for a pay-out on a guess.
+        // If a person has closed the line's mismatch, do not newly match it to a pay-out on weak evidence.
         let is_guess = matches!(evidence, Evidence::Amount | Evidence::Provider);
         if open.origin.format.is_of_provider() || (is_guess && open.is_closed && !open.is_booked) {
             return Some(item);
@@ -242,7 +247,8 @@ impl<'a> Matcher<'a, '_> {
                 self.finish(&item);
             }
         } else {
-            // The pay-out stays in transit: a later file may complete it, or have the line's own pay-out.
+            // The amounts differ, so leave the pay-out in transit. A later file may complete its total, or
+            // contain the pay-out that this line really belongs to.
             let explanation = format!(
                 "the provider paid out {} {} ({}): ask the bank for its fee, or the provider",
                 expected.to_text(pay_out.currency),
@@ -319,14 +325,16 @@ impl<'a> Matcher<'a, '_> {
         self.keep(item);
     }
 
-    /// The last day of the provider's files, if they cover the days of grace after this one.
+    /// If the provider's statements cover both `date` and the end of its grace period, returns the last day
+    /// that they cover.
     fn last_day_after_grace(&self, entry: &Entry, date: jiff::civil::Date) -> Option<jiff::civil::Date> {
         let (days, _) = self.coverage.of_provider(entry.currency)?;
         let due = date.saturating_add(self.settings.grace_days.days());
         (days.contains(&date) && days.contains(&due)).then_some(*days.end())
     }
 
-    /// Changes the currency of what the provider owes.
+    /// Creates the postings that move the clearing account's balance between currencies, mirroring the
+    /// provider's conversions.
     fn book(&mut self, conversions: Conversions) {
         let Settings { clearing, conversions: account, .. } = self.settings;
         for ((title, from, to), conversion) in conversions {
@@ -339,7 +347,7 @@ impl<'a> Matcher<'a, '_> {
         }
     }
 
-    /// Reports entries that the files should contain by now.
+    /// Reports booked ledger entries that are still missing from the statements after the grace period.
     fn check_entries(&mut self) {
         for entry in self.ledger.unclaimed() {
             let overdue = self.last_day_after_grace(entry, entry.date).map(|last| Mismatch {
@@ -366,7 +374,7 @@ impl<'a> Matcher<'a, '_> {
         }
     }
 
-    /// Reports pay-outs that the bank should have received by now, and those whose amount has changed since it did.
+    /// Reports pay-outs that are overdue at the bank, and those whose amount changed after they arrived.
     fn check_pay_outs(&mut self) {
         for index in 0..self.pay_outs.count() {
             let is_awaited = self.pay_outs.is_awaited(index);
@@ -380,7 +388,8 @@ impl<'a> Matcher<'a, '_> {
                 continue;
             }
             let due = date.saturating_add(self.settings.grace_days.days());
-            // An account's pay-out may go to a bank whose statements are not read.
+            // A pay-out from a ledger account is never overdue, because it may go to a bank whose statements
+            // we do not import.
             let is_late = !pay_out.is_in_ledger
                 && self.coverage.last_bank_day(pay_out.currency).is_some_and(|last| due < last);
             if reported.is_some() || !(differs || is_late) {

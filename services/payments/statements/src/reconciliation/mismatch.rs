@@ -4,7 +4,7 @@ use jiff::civil::Date;
 use payments_values::ids::uuid_of;
 use payments_values::money::{Amount, Currency};
 
-/// What is wrong.
+/// The kind of discrepancy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     /// The file has money that the ledger lacks.
@@ -34,7 +34,7 @@ pub enum Class {
 }
 
 impl Class {
-    /// All classes with their names for programs.
+    /// Every class with its machine-readable name.
     pub const NAMES: [(Self, &'static str); 12] = [
         (Self::MissingInLedger, "missing_in_ledger"),
         (Self::MissingInFile, "missing_in_file"),
@@ -50,28 +50,28 @@ impl Class {
         (Self::WalletDiffers, "wallet_differs"),
     ];
 
-    /// Its name for programs.
+    /// The class's machine-readable name.
     #[must_use]
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(class, _)| *class == self).map_or("", |(_, name)| name)
     }
 }
 
-/// What happens to a mismatch.
+/// How a mismatch is to be handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Disposition {
-    /// It is corrected without people.
+    /// Corrected automatically.
     Corrected,
-    /// The provider must be asked for the outcome of the payment `known`. That corrects it.
+    /// Resolved by querying the provider for the outcome of the payment in `Mismatch::known`.
     AskProvider,
-    /// The finance team decides, with what is known.
+    /// The finance team must review the diagnosis and decide.
     Finance,
-    /// Nothing is known about it.
+    /// No related ledger entry was found, so a person must investigate.
     Unexplained,
 }
 
 impl Disposition {
-    /// All of them with their names for programs.
+    /// Every disposition with its machine-readable name.
     pub const NAMES: [(Self, &'static str); 4] = [
         (Self::Corrected, "corrected"),
         (Self::AskProvider, "ask_provider"),
@@ -79,13 +79,13 @@ impl Disposition {
         (Self::Unexplained, "unexplained"),
     ];
 
-    /// Its name for programs.
+    /// The disposition's machine-readable name.
     #[must_use]
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(disposition, _)| *disposition == self).map_or("", |(_, name)| name)
     }
 
-    /// Whether people must do something.
+    /// Whether the mismatch needs manual review.
     #[must_use]
     pub fn is_open(self) -> bool {
         matches!(self, Self::Finance | Self::Unexplained)
@@ -95,9 +95,9 @@ impl Disposition {
 /// A difference between files and ledger.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mismatch {
-    /// What is wrong.
+    /// The kind of discrepancy.
     pub class: Class,
-    /// What happens to it.
+    /// How the mismatch is to be handled.
     pub disposition: Disposition,
     /// The account and the statement.
     pub statement: String,
@@ -105,9 +105,9 @@ pub struct Mismatch {
     pub line: Option<usize>,
     /// The day.
     pub date: Date,
-    /// What the file calls it.
+    /// The reference that identifies the movement, usually taken from the statement line.
     pub reference: String,
-    /// The entry of the ledger that it belongs to.
+    /// The id of the related ledger entry, if one was found.
     pub known: Option<String>,
     /// The currency of the amounts.
     pub currency: Currency,
@@ -115,12 +115,12 @@ pub struct Mismatch {
     pub in_ledger: Option<Amount>,
     /// The amount in the file.
     pub in_file: Option<Amount>,
-    /// What is known, and what to do.
+    /// A human-readable diagnosis and the suggested action.
     pub explanation: String,
 }
 
 impl Mismatch {
-    /// An id that is the same whenever this mismatch is found.
+    /// A deterministic id, so that every reconciliation gives the same mismatch the same id.
     #[must_use]
     pub fn id(&self) -> String {
         let date = self.date.to_string();

@@ -1,7 +1,8 @@
-//! Reconciliation: the movements in the files of providers and banks against the ledger.
+//! Reconciles the statements of payment providers and banks against the ledger.
 //!
-//! Every line is explained or becomes a [`Mismatch`]. Corrections are new postings; nothing that was booked is ever
-//! changed. This module does no I/O: the ledger's entries, the statements and the [`History`] are inputs.
+//! Every statement line is either explained or reported as a [`Mismatch`]. Corrections are new postings, so
+//! existing bookings are never modified. This module does no I/O: the ledger's entries, the statements and
+//! the [`History`] are inputs.
 //!
 //! ```text
 //!   the customer pays 100          clearing −100   seller +100
@@ -11,15 +12,16 @@
 //!
 //! | file | job |
 //! |---|---|
-//! | `counting` | which lines are new, and which ones a bank has withdrawn |
-//! | `matching` | explains lines, by the ledger (`entries`), by pay-outs (`pay_outs`) or by each other (`offsets`) |
-//! | `findings` | which mismatches appear, stay and close |
-//! | `history` | what one reconciliation leaves to the next |
+//! | `counting` | deduplicates lines, and finds those that a bank has withdrawn |
+//! | `matching` | matches lines to the ledger (`entries`), to pay-outs (`pay_outs`) or to each other (`offsets`) |
+//! | `findings` | raises, updates and closes mismatches |
+//! | `history` | the state that persists between reconciliations |
 //!
 //! # Invariant
-//! When everything is explained, the ledger's entries and the postings together change the clearing and bank accounts
-//! by exactly what the files show, in each currency, however the lines were split into files and in whatever order
-//! those were read.
+//!
+//! Once every line is explained, the ledger's entries plus the postings change the clearing and bank accounts
+//! by exactly what the statements show, in each currency. This holds regardless of how the lines were split
+//! into files, or the order in which those were imported.
 
 mod counting;
 mod entries;
@@ -42,17 +44,18 @@ use history::Changes;
 use jiff::civil::Date;
 use payments_values::money::{Amount, Currency};
 
-/// Days after which an entry should be in a file, and a pay-out at the bank, unless the caller says otherwise.
+/// The default number of days allowed for a ledger entry to appear in a statement, or for a pay-out to reach
+/// the bank.
 pub const DEFAULT_GRACE_DAYS: i32 = 5;
 
 type Map<K, V> = hashbrown::HashMap<K, V, rustc_hash::FxBuildHasher>;
 
-/// A movement of money at a provider or bank that the ledger knows.
+/// The ledger's record of a movement of money at a provider or bank.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// Its id in the ledger.
     pub id: String,
-    /// What it is.
+    /// The kind of movement.
     pub kind: LineKind,
     /// The amount before fees: above zero if money came in.
     pub amount: Amount,
@@ -60,37 +63,39 @@ pub struct Entry {
     pub currency: Currency,
     /// The fee, if it is known.
     pub fee: Option<Amount>,
-    /// The amount in the provider's balance, if the provider has reported it with the entry.
+    /// The amount and currency as booked to the balance at the provider, if the provider reported them with
+    /// the entry.
     pub in_balance: Option<(Amount, Currency)>,
     /// The day.
     pub date: Date,
-    /// Ids that a file may name it by, besides its own.
+    /// Ids other than `id` by which a statement may refer to this entry.
     pub references: Vec<String>,
-    /// Where it stands.
+    /// The entry's reconciliation status.
     pub state: EntryState,
 }
 
-/// Where an entry stands.
+/// The reconciliation status of a ledger entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EntryState {
     /// The outcome is not known yet, or nothing was paid as far as the ledger knows.
     Pending,
-    /// It is booked, and a file should contain it.
+    /// The entry is booked and should appear in a statement.
     Booked,
-    /// An earlier file contained it.
+    /// The entry has already been matched to a line of an earlier statement.
     Settled,
 }
 
 /// A transaction of the ledger: amounts by account, which sum to zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Posting {
-    /// The id, computed from the cause: a repeated posting is the same transaction.
+    /// The idempotency key. It is derived from the posting's cause, so repeating the posting books nothing
+    /// twice.
     pub transaction_id: String,
     /// The accounts and their changes.
     pub legs: [(String, Amount); 2],
     /// The currency.
     pub currency: Currency,
-    /// Why.
+    /// A human-readable description of the posting's cause.
     pub reason: String,
 }
 
@@ -109,11 +114,13 @@ impl Posting {
 /// Settings of a reconciliation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Days after which an entry should be in a file, and a pay-out at the bank.
+    /// The number of days allowed for a ledger entry to appear in a statement, or for a pay-out to reach the
+    /// bank.
     pub grace_days: i32,
-    /// Whether lines of banks can settle entries. The service's own ledger has movements at the provider only.
+    /// Whether bank statement lines may match ledger entries. The payment service's own ledger records only
+    /// movements at the provider.
     pub has_bank_entries: bool,
-    /// The account for the provider's money.
+    /// The clearing account, which tracks the money held at the provider.
     pub clearing: String,
     /// The account for fees.
     pub fees: String,
@@ -136,7 +143,7 @@ impl Default for Settings {
     }
 }
 
-/// What became of a statement.
+/// How a reconciliation treated an imported statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reading {
     /// It was read for the first time.
@@ -147,14 +154,14 @@ pub enum Reading {
     Replaced,
 }
 
-/// A statement of a reconciliation.
+/// A statement passed to a reconciliation, and how it was treated.
 #[derive(Clone, Debug)]
 pub struct ReadStatement {
-    /// What it is.
+    /// The statement's identity, period and balances.
     pub summary: continuity::Summary,
     /// How many lines it has.
     pub lines: usize,
-    /// What became of it.
+    /// Whether the statement was new, repeated or replaced.
     pub reading: Reading,
 }
 
@@ -163,35 +170,36 @@ pub struct ReadStatement {
 pub struct Outcome {
     /// The statements, the oldest first.
     pub statements: Vec<ReadStatement>,
-    /// Lines of the fresh ones.
+    /// The number of lines in the statements imported for the first time.
     pub lines: usize,
-    /// Lines that agree with the ledger.
+    /// The number of new lines that were explained.
     pub explained: usize,
-    /// Lines that earlier files contained too.
+    /// The number of lines skipped because earlier files contained them.
     pub repeated: usize,
-    /// Earlier mismatches that are closed now.
+    /// The number of earlier mismatches that this reconciliation closed.
     pub resolved: usize,
     /// Differences: those of earlier reconciliations that are still open, then the new ones.
     pub mismatches: Vec<Mismatch>,
-    /// How many of them are unchanged since earlier reconciliations.
+    /// How many leading elements of `mismatches` are unchanged from earlier reconciliations.
     pub earlier_mismatches: usize,
     /// Fees, pay-outs and conversions to book.
     pub postings: Vec<Posting>,
 }
 
 impl Outcome {
-    /// Whether people have nothing to do.
+    /// Whether no mismatch needs manual review.
     #[must_use]
     pub fn is_explained(&self) -> bool {
         !self.mismatches.iter().any(|mismatch| mismatch.disposition.is_open())
     }
 
-    /// This reconciliation and the next one, as one.
+    /// Merges this outcome with that of the reconciliation that followed it.
     #[must_use]
     pub fn followed_by(mut self, mut next: Self) -> Self {
         self.statements.append(&mut next.statements);
         self.postings.append(&mut next.postings);
-        // The next one lists again what is still open, and which outcomes it still asks for.
+        // Keep only the corrected mismatches, because `next` repeats those that are still open or still
+        // awaiting the provider.
         self.mismatches.retain(|mismatch| mismatch.disposition == Disposition::Corrected);
         Self {
             lines: self.lines + next.lines,
@@ -239,7 +247,7 @@ pub fn reconcile<'a>(
     (outcome, changes)
 }
 
-/// Finds what the files alone show: statements that are missing, and lines that are there twice.
+/// Checks statements without a ledger, reporting gaps between them and duplicate lines.
 #[must_use]
 pub fn check_files(files: &Files) -> Outcome {
     let mut findings = findings::Findings::new(history::StoredMismatches::default());

@@ -1,4 +1,5 @@
-//! Lines of a provider that cancel each other, so that the ledger needs neither.
+//! Finds pairs of provider lines that cancel each other out and so need no ledger entry, such as a refund and
+//! its failure.
 
 use super::counting::Coverage;
 use super::history::OpenLine;
@@ -27,10 +28,10 @@ fn subject<'a>(open: &'a OpenLine<'_>) -> Option<Subject<'a>> {
     }
 }
 
-/// The numbers of the lines that cancel each other in pairs.
+/// Returns the indexes of all lines that cancel out in pairs.
 pub(super) fn find<'a>(lines: impl Iterator<Item = (usize, &'a OpenLine<'a>)>) -> Vec<usize> {
     let mut lines: Vec<_> = lines.filter_map(|(index, open)| Some((index, open, subject(open)?))).collect();
-    // A balance goes to the next batch.
+    // Sort by batch number, because a balance is carried from one batch to the next.
     lines.sort_by_key(|(_, open, _)| open.origin.number);
     let mut waiting = BTreeMap::<(Subject<'_>, Currency, Amount), Vec<(usize, &OpenLine<'_>)>>::new();
     let mut paired = Vec::new();
@@ -41,7 +42,8 @@ pub(super) fn find<'a>(lines: impl Iterator<Item = (usize, &'a OpenLine<'a>)>) -
             other.line.gross() == -gross
                 && (open.line.kind != LineKind::CarriedBalance || are_neighbours(other, open))
         };
-        // This batch and the one before it have two balances each, carried in and carried on.
+        // Looking back four lines is enough: this batch and the previous one each have at most two balances,
+        // one brought forward and one carried forward.
         match others.iter().rev().take(4).position(cancels) {
             Some(from_end) => paired.extend([others.remove(others.len() - 1 - from_end).0, index]),
             None => others.push((index, open)),
@@ -50,7 +52,8 @@ pub(super) fn find<'a>(lines: impl Iterator<Item = (usize, &'a OpenLine<'a>)>) -
     paired
 }
 
-/// Whether a carried balance may be for the next batch, and whether it may be from the previous one.
+/// Infers a carried balance's direction from the words "to" and "from" in its references. Returns
+/// `(to_next, from_previous)`; both are true if it is unclear.
 fn directions(open: &OpenLine<'_>) -> (bool, bool) {
     let text = open.line.references.join(" ").to_lowercase();
     let has = |word| text.split_whitespace().any(|other| other == word);
@@ -64,7 +67,7 @@ fn are_neighbours(earlier: &OpenLine<'_>, later: &OpenLine<'_>) -> bool {
     })
 }
 
-/// Whether the other side of a carried balance may be in a batch that was not read.
+/// Whether a carried balance's counterpart may be in a batch that has not been imported.
 pub(super) fn may_follow(open: &OpenLine<'_>, coverage: &Coverage) -> bool {
     let Some(number) = open.origin.number else { return true };
     let lacks =

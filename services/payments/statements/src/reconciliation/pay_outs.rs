@@ -1,4 +1,5 @@
-//! The provider's pay-outs to the platform's bank account, and which line of the bank is the arrival of which.
+//! Tracks the provider's pay-outs to the platform's bank account, and matches each to the bank statement line
+//! for its arrival.
 
 use super::entries::key;
 use super::history::{LineKey, OpenLine, PayOut};
@@ -10,23 +11,24 @@ use payments_values::ids::uuid_of;
 use payments_values::money::{Amount, Currency};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A bank may book a pay-out under the day before, if it is in another time zone.
+/// How many days a bank line may precede its pay-out, since the bank may be in another time zone.
 const EARLY_DAYS: i32 = 1;
-/// How late a line with the provider's name and the right amount is still taken for a pay-out.
+/// How many days after a pay-out a bank line still matches it, given the provider's name and the exact
+/// amount.
 pub(super) const LATE_DAYS: i32 = 45;
-/// How many pay-outs are compared with one line. More would make the time quadratic.
+/// The maximum number of pay-outs examined per lookup. Without a limit, matching would be quadratic.
 const MAX_CANDIDATES: usize = 32;
-/// Ids are keys in the database, whose indexes limit their length.
+/// Pay-out ids are truncated to this length, because the database limits the size of index keys.
 const MAX_ID_CHARS: usize = 200;
-/// How the ids of Stripe's pay-outs begin.
+/// The prefix of Stripe's pay-out ids.
 const STRIPE_PREFIX: &str = "po_";
 
-/// Why a line of the bank is taken for a pay-out, the surest reason first.
+/// The evidence that matches a bank line to a pay-out, from strongest to weakest.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Evidence {
     Id,
     ProviderAndAmount,
-    /// The same amount may have come from a customer.
+    /// Only the amount matches. This is weak, because a customer could have paid the same amount.
     Amount,
     Provider,
 }
@@ -35,7 +37,8 @@ pub(super) struct PayOuts {
     all: Vec<PayOut>,
     stored: Vec<PayOut>,
     by_id: BTreeMap<(String, Currency), usize>,
-    /// The pay-outs in transit for which no line was found yet, by the words of their ids, by amount and by day.
+    /// The pay-outs in transit, indexed by the first word of each id. `by_amount` and `by_day` index those
+    /// that are still unmatched.
     by_word: Map<String, Vec<usize>>,
     by_amount: BTreeSet<(Currency, Amount, Date, usize)>,
     by_day: BTreeSet<(Currency, Date, usize)>,
@@ -49,7 +52,7 @@ fn is_stripe_id(word: &str) -> bool {
     word.get(..STRIPE_PREFIX.len()).is_some_and(|start| start.eq_ignore_ascii_case(STRIPE_PREFIX))
 }
 
-/// Whether the text has this id, and not only a longer one that begins with it.
+/// Whether `text` contains `id` other than as the prefix of a longer id.
 fn contains_id(text: &str, id: &str) -> bool {
     text.match_indices(id).any(|(at, _)| !text[at + id.len()..].starts_with(char::is_alphanumeric))
 }
@@ -77,12 +80,14 @@ impl PayOut {
         self.references.split_last().map_or(&[], |(_, ids)| ids)
     }
 
-    /// The transfer from the clearing account to the bank account, for a line of the bank.
+    /// Builds the posting between the clearing and bank accounts for the bank line `open`, matched as this
+    /// pay-out's arrival.
     pub(super) fn posting(&self, open: &OpenLine<'_>, settings: &Settings) -> Posting {
         let (amount, date) = (open.line.gross(), self.date.to_string());
         let (line, withdrawals) = (open.key.to_string(), self.withdrawals.to_string());
         let mut cause = vec!["pay-out", &self.id, self.currency.code(), &date];
-        // Several lines may be taken for this pay-out, one after the other.
+        // After an inexact match or a withdrawal, several lines may be matched to this pay-out in turn. Give
+        // each posting its own id.
         if amount != self.amount() || self.withdrawals > 0 {
             cause.extend([&*line, &withdrawals]);
         }
@@ -112,7 +117,7 @@ impl PayOuts {
         &mut self.all[index]
     }
 
-    /// Adds the pay-out of a provider's line.
+    /// Registers a pay-out from its own line in the provider's report.
     pub(super) fn add_stated(
         &mut self,
         OpenLine { key, origin, line, .. }: &OpenLine<'_>,
@@ -121,7 +126,8 @@ impl PayOuts {
         let own_id = line.references.first().filter(|id| origin.format == Format::Stripe && is_stripe_id(id));
         let name = line.references.first().or(line.id.as_ref()).unwrap_or(&origin.name);
         let mut id: String = name.chars().take(MAX_ID_CHARS).collect();
-        // Each line is read once, so one that finds its id stated is another pay-out with the same text.
+        // Lines are already deduplicated, so a second pay-out line with a known id is a different pay-out
+        // with the same text. Make its id unique.
         let known = self.by_id.get(&(id.clone(), origin.currency)).map(|index| &self.all[*index]);
         if known.is_some_and(|known| own_id.is_none() || known.stated.is_some()) {
             id = format!("{id} ({key})");
@@ -131,7 +137,7 @@ impl PayOuts {
         (pay_out.stated, pay_out.date) = (Some(-line.gross()), line.date);
     }
 
-    /// Adds a line to the pay-out that it names in a column.
+    /// Adds a line's net amount to the total of the pay-out that the report attributes it to.
     pub(super) fn add_item(&mut self, currency: Currency, line: &Line) {
         let Some(name) = &line.pay_out else { return };
         let (id, date): (String, _) =
@@ -143,7 +149,8 @@ impl PayOuts {
         }
     }
 
-    /// Puts pay-outs back in transit whose arrival the bank has withdrawn, and returns the postings that undo it.
+    /// Returns pay-outs to transit if the bank has withdrawn their arrival lines, and builds the reversing
+    /// postings.
     pub(super) fn withdraw(&mut self, lines: &BTreeSet<LineKey>, settings: &Settings) -> Vec<Posting> {
         let mut postings = Vec::new();
         for pay_out in &mut self.all {
@@ -202,7 +209,7 @@ impl PayOuts {
         self.by_amount.range(range).map(|(.., index)| *index).take(MAX_CANDIDATES)
     }
 
-    /// Ends the pay-out that has come back to the provider with this line.
+    /// Finds the pay-out that this provider line reports as returned, and marks it finished.
     pub(super) fn take_returned(&mut self, open: &OpenLine<'_>) -> Option<&PayOut> {
         let (line, currency) = (&open.line, open.origin.currency);
         let index = match line.references.first().filter(|id| is_stripe_id(id)) {
@@ -214,7 +221,8 @@ impl PayOuts {
         Some(pay_out)
     }
 
-    /// Takes the pay-out whose arrival is this line of the bank, by this evidence.
+    /// Finds the awaited pay-out that matches a bank line on the given `evidence`, and excludes it from
+    /// further matching.
     pub(super) fn take_arrival(
         &mut self,
         open: &OpenLine<'_>,
@@ -230,7 +238,8 @@ impl PayOuts {
             |days: i32| [line.date.saturating_sub(days.days()), line.date.saturating_add(EARLY_DAYS.days())];
         let has_provider =
             |index: &usize| self.all[*index].references.last().is_some_and(|name| text.contains(&key(name)));
-        // Banks truncate long descriptions, so a shorter id may be the same one.
+        // Rule out a pay-out if the line names a different Stripe pay-out. A prefix counts as the same id,
+        // because banks truncate long descriptions.
         let names_no_other = |index: &usize| {
             let own = key(&self.all[*index].id);
             !is_stripe_id(&own)

@@ -1,4 +1,4 @@
-//! The outcome of a reconciliation for people, programs and spreadsheets.
+//! Formats a reconciliation's outcome as text, JSON or CSV.
 
 use super::{Mismatch, Outcome, Posting, ReadStatement, Reading};
 use payments_values::money::Amount;
@@ -9,7 +9,7 @@ use std::io::{self, Write};
 /// Writes the outcome as text.
 ///
 /// # Errors
-/// Those of `out`.
+/// Writing to `out` fails.
 pub fn text(outcome: &Outcome, out: &mut dyn Write) -> io::Result<()> {
     for (reading, note) in [
         (Reading::Fresh, ""),
@@ -49,7 +49,7 @@ fn describe(ReadStatement { summary, lines, .. }: &ReadStatement) -> String {
     } else {
         format!("{} to {}", balance(summary.opening), balance(summary.closing))
     };
-    // A provider's report has no other account than the provider.
+    // A provider report's account may just be the provider's name, so avoid printing it twice.
     let (format, title) = (format!("{} ", summary.format.name()), summary.title());
     format!("{format}{}: {lines} lines, {} {balances}", title.trim_start_matches(&format), summary.currency)
 }
@@ -65,7 +65,7 @@ fn describe_mismatch(mismatch: &Mismatch) -> String {
     format!("{disposition} {class}: {date} {reference}{amount} ({}{line}): {explanation}", mismatch.statement)
 }
 
-/// A JSON array whose elements are made while it is written.
+/// Serialises an iterator as a JSON array without collecting it first.
 struct Array<I>(I);
 
 impl<I: Iterator<Item = Value> + Clone> Serialize for Array<I> {
@@ -77,7 +77,7 @@ impl<I: Iterator<Item = Value> + Clone> Serialize for Array<I> {
 /// Writes the outcome as JSON.
 ///
 /// # Errors
-/// Those of `out`.
+/// Writing to `out` fails.
 pub fn json(outcome: &Outcome, out: &mut dyn Write) -> io::Result<()> {
     use serde::ser::SerializeMap;
     let statements = |reading| Array(with_reading(outcome, reading).map(statement_json));
@@ -138,10 +138,10 @@ fn mismatch_json(mismatch: &Mismatch) -> Value {
     })
 }
 
-/// Writes mismatches as a table for spreadsheets.
+/// Writes mismatches as CSV for spreadsheets.
 ///
 /// # Errors
-/// Those of `out`.
+/// Writing to `out` fails.
 pub fn csv(mismatches: &[Mismatch], out: &mut dyn Write) -> io::Result<()> {
     write_table(mismatches, csv::Writer::from_writer(out)).map_err(|error| match error.into_kind() {
         csv::ErrorKind::Io(error) => error,
@@ -183,7 +183,7 @@ fn write_table(mismatches: &[Mismatch], mut writer: csv::Writer<&mut dyn Write>)
     Ok(writer.flush()?)
 }
 
-/// Keeps a spreadsheet from taking a text for a formula.
+/// Prevents CSV formula injection by prefixing an apostrophe to text that a spreadsheet would evaluate.
 #[must_use]
 pub fn as_text(text: &str) -> String {
     if text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']) {

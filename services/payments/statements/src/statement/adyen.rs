@@ -1,4 +1,5 @@
-//! Adyen's settlement details report as CSV. A batch ends with the pay-out of its balance, so its lines make zero.
+//! Parses Adyen's settlement details report (CSV). A batch ends by paying out its balance, so the lines of a
+//! complete batch sum to zero.
 
 use super::spelling::Spelling;
 use super::table::{Column, Conventions, Names, Row, Table};
@@ -23,10 +24,10 @@ const MERCHANT_REFERENCE: Names = &["merchantreference"];
 const MODIFICATION: Names = &["modificationreference"];
 const MODIFICATION_MERCHANT: Names = &["modificationmerchantreference"];
 const METHOD: Names = &["paymentmethod"];
-/// Parts of the fee. A row has the commission or the others.
+/// The columns that add up to the fee. A row has either a commission, or the other three components.
 const FEES: [Names; 4] = [&["commissionnc"], &["markupnc"], &["schemefeesnc"], &["interchangenc"]];
 
-/// The table, if the file is this report.
+/// Returns the table if the file has the header of Adyen's settlement details report.
 pub(super) fn table(text: &Text<'_>) -> Option<Table> {
     Table::find(text, &[PSP_REFERENCE, KIND, CREATED, NET_CURRENCY, NET_DEBIT, NET_CREDIT])
 }
@@ -116,7 +117,8 @@ pub(super) fn read(
 
 fn statement(account: String, batch: &str, currency: Currency, lines: Vec<Line>) -> Statement {
     let date = lines.iter().map(|line| line.date).max().unwrap_or_default();
-    // The last line pays the balance out or carries it to the next batch. Without it there is nothing to compare.
+    // A closed batch pays out its balance or carries it forward, so it runs from zero to zero. Without such a
+    // line there are no balances to verify.
     let zero = Balance { amount: Amount::ZERO, date };
     let is_closed = lines.iter().any(|line| matches!(line.kind, LineKind::PayOut | LineKind::CarriedBalance));
     let balance = is_closed.then_some(zero);
@@ -158,7 +160,7 @@ fn line(
         if gross_currency != currency {
             original = Some((gross, gross_currency));
         } else if !gross.is_zero() {
-            // What is deducted may stand in columns that other accounts do not have.
+            // Derive the fee from gross and net, because some accounts' reports have extra deduction columns.
             fee = gross - net;
         }
     }

@@ -1,5 +1,5 @@
-//! BAI2: records of comma-separated fields, one a line, each group with a trailer that counts and adds up what is
-//! in it.
+//! Parses BAI2 files. Each line is a record of comma-separated fields, and each level of nesting ends with a
+//! trailer that holds control totals.
 //!
 //! ```text
 //!   01 file ─┬─ 02 group ─┬─ 03 account with balances ─── 16 transactions ─── 49 trailer
@@ -26,7 +26,7 @@ pub(super) fn is_bai2(text: &str) -> bool {
 struct Record {
     line: usize,
     code: &'static str,
-    /// The fields behind the code. Text at the end may contain commas.
+    /// The fields after the record code. The final free-text field may itself contain commas.
     text: String,
 }
 
@@ -58,7 +58,8 @@ fn for_each_record(
         if code == "88" {
             let orphan = || StatementError::at(number, "a continuation (88) without a record before it");
             let before = open.as_mut().ok_or_else(orphan)?;
-            // A slash ends the fields, and the next ones follow. Without it, a text continues.
+            // If the previous line ended with a slash, the continuation starts a new field. Otherwise it
+            // continues the free text.
             before.text.push(if is_complete { ',' } else { ' ' });
             before.text.push_str(rest);
         } else if let Some(code) = RECORD_CODES.into_iter().find(|known| *known == code) {
@@ -74,7 +75,7 @@ fn for_each_record(
     open.as_ref().map_or(Ok(()), visit)
 }
 
-/// The state between records.
+/// The parser state carried from one record to the next.
 #[derive(Default)]
 struct Reader {
     statements: Vec<Statement>,
@@ -101,7 +102,7 @@ enum GroupStatus {
 
 struct Account {
     line: usize,
-    /// Everything that the trailer adds up.
+    /// The running sum of the account's amounts, to compare with the trailer's control total.
     total: Amount,
     statement: Statement,
 }
@@ -154,7 +155,8 @@ impl Reader {
                     .ok_or_else(|| record.error("an account trailer without its account (03)"))?;
                 let currency = account.statement.currency;
                 let expected = read_amount(record, record.fields().next().unwrap_or_default(), currency)?;
-                // Banks add up in different ways. If the balances agree, nothing is missing.
+                // Banks compute the control total in different ways, so tolerate a mismatch if the
+                // transactions agree with the opening and closing balances.
                 if account.total != expected && account.statement.adds_up() != Some(true) {
                     return Err(record.error(format!(
                         "the account's records make {}, but its trailer says {}: lines are missing or were changed, get the file again",
@@ -164,7 +166,7 @@ impl Reader {
                 }
                 let mut statement = account.statement;
                 if self.group.as_ref().is_some_and(|group| group.status == GroupStatus::Deletion) {
-                    // Some banks repeat the data that they delete.
+                    // Some banks repeat the deleted data in a deletion, so discard it.
                     (statement.opening, statement.closing) = (None, None);
                     statement.lines.clear();
                 }
@@ -185,7 +187,8 @@ fn read_date(record: &Record, text: &str) -> Result<Date, StatementError> {
         .map_err(|_| record.error(format!("{text:?} is not a date such as 261224")))
 }
 
-/// Amounts are in the smallest unit, without a point; a point in one shows that a bank does it otherwise.
+/// Parses an amount in minor units. Some banks write a decimal point instead, in which case it is read as a
+/// decimal.
 fn read_amount(record: &Record, text: &str, currency: Currency) -> Result<Amount, StatementError> {
     let wrong = || record.error(format!("{text:?} is not an amount"));
     if text.is_empty() {
@@ -227,7 +230,7 @@ fn read_group(record: &Record) -> Result<Group, StatementError> {
     Ok(Group { date: read_date(record, field(3))?, currency, status })
 }
 
-/// Skips what belongs to the type of funds: the days on which the money is available.
+/// Skips the availability fields that follow the funds type `funds`.
 fn skip_availability<'a>(fields: &mut impl Iterator<Item = &'a str>, funds: &str) {
     let skipped = match funds {
         "V" => 2,
@@ -235,7 +238,7 @@ fn skip_availability<'a>(fields: &mut impl Iterator<Item = &'a str>, funds: &str
         "D" => 2 * fields.next().and_then(|count| count.parse::<usize>().ok()).unwrap_or_default(),
         _ => 0,
     };
-    // The count comes from the file; the fields end long before.
+    // The count is untrusted input, so stop as soon as the fields run out.
     for _ in 0..skipped {
         if fields.next().is_none() {
             break;
@@ -279,7 +282,8 @@ fn read_account(record: &Record, group: &Group, created: &str) -> Result<Account
     Ok(Account { line: record.line, total, statement })
 }
 
-/// The amount for the trailer, and the movement if it is one.
+/// Parses a transaction record (16). Returns its amount for the control total, and a line unless the record
+/// is informational.
 fn read_transaction(
     record: &Record,
     currency: Currency,
@@ -295,7 +299,7 @@ fn read_transaction(
     let net = match code.parse::<u32>() {
         Ok(100..=399 | 920..=959) => amount,
         Ok(400..=699 | 960..=999) => -amount,
-        // Information without money.
+        // These type codes are informational and move no money.
         Ok(890 | 900..=919) => return Ok((amount, None)),
         _ => {
             return Err(

@@ -1,4 +1,5 @@
-//! camt.053 of ISO 20022, in all versions: they differ in few elements.
+//! Parses ISO 20022 camt.053 bank statements. One parser handles all versions, since they differ in only a
+//! few elements.
 
 use super::text::Text;
 use super::xml::{self, Element};
@@ -9,7 +10,7 @@ use jiff::civil::Date;
 use std::collections::BTreeMap;
 use std::mem::take;
 
-/// Messages that look alike, and what is wrong with them.
+/// ISO 20022 messages that are easily mistaken for camt.053, each with the error to show.
 const OTHER_MESSAGES: [(&str, &str); 3] = [
     (
         "BkToCstmrAcctRpt",
@@ -29,24 +30,24 @@ pub(super) fn read(text: &mut Text<'_>) -> Result<Vec<Statement>, StatementError
     Ok(reader.statements)
 }
 
-/// The state between elements.
+/// The parser state carried from one XML element to the next.
 #[derive(Default)]
 struct Reader {
     statements: Vec<Statement>,
-    /// Whether the present document has a message of camt.053.
+    /// Whether the current document contains a camt.053 message.
     has_message: bool,
-    /// The movements of the present statement.
+    /// The lines of the current statement.
     lines: Vec<Line>,
-    /// The currencies of its entries, each with its first line in the file.
+    /// The currencies of the current statement's entries, each with the line number of its first use.
     currencies: BTreeMap<Currency, usize>,
-    /// The transactions of the present entry.
+    /// The transactions of the current entry.
     transactions: Vec<Transaction>,
 }
 
-/// What a statement needs of one transaction of an entry (`TxDtls`).
+/// The relevant fields of one transaction (`TxDtls`) within an entry.
 struct Transaction {
     line: usize,
-    /// An error counts only if the entry is booked.
+    /// The transaction's amount. A parse error is deferred, because it matters only if the entry is booked.
     amount: Result<Option<PartAmount>, StatementError>,
     references: Vec<String>,
     texts: Vec<String>,
@@ -56,12 +57,12 @@ struct Transaction {
 struct PartAmount {
     amount: Amount,
     currency: Currency,
-    /// `None` if it has the entry's direction.
+    /// `None` if the transaction inherits its entry's credit or debit indicator.
     is_credit: Option<bool>,
 }
 
 impl Reader {
-    /// Returns whether the element is needed later, as a part of its parent.
+    /// Processes a completed element. Returns true to keep it in the tree because its parent will need it.
     fn handle(&mut self, element: &Element, parents: &[Element]) -> Result<bool, StatementError> {
         let is_in = |name: &str| parents.last().is_some_and(|parent| parent.name == name);
         let other_message = |name: &str| OTHER_MESSAGES.iter().find(|(other, _)| *other == name);
@@ -125,7 +126,8 @@ impl Reader {
         Ok(())
     }
 
-    /// Adds the movements of an entry: one for each of its transactions, if their amounts make the entry's.
+    /// Converts a booked entry into lines. A batch is split into one line per transaction if their amounts
+    /// sum to the entry's.
     fn entry(&mut self, node: &Element) -> Result<(), StatementError> {
         let transactions = take(&mut self.transactions);
         let status = node.text_at(&["Sts", "Cd"]).or(node.text_at(&["Sts"]));
@@ -161,7 +163,8 @@ impl Reader {
             }));
         }
         let parts: Option<Vec<Amount>> = parts.into_iter().collect();
-        // Some banks repeat the batch's total in each part. Then only the total is known.
+        // Some banks repeat the batch total in every transaction. The parts then do not add up, so keep the
+        // entry as one line.
         match parts.filter(|parts| parts.len() > 1 && parts.iter().copied().sum::<Amount>() == net) {
             Some(parts) => {
                 for (index, (transaction, part)) in transactions.into_iter().zip(parts).enumerate() {
@@ -199,7 +202,7 @@ fn is_credit(node: &Element) -> Result<bool, StatementError> {
 
 fn date(node: &Element, name: &str) -> Result<Option<Date>, StatementError> {
     let Some(date) = node.at(&[name]) else { return Ok(None) };
-    // Old files have the day without an element of its own.
+    // Older files put the date directly in the element, without a `Dt` or `DtTm` child.
     let text = date.text_at(&["Dt"]).or_else(|| date.text_at(&["DtTm"])).unwrap_or(date.text.trim());
     let day = text.get(..10).and_then(|day| day.parse().ok());
     day.map(Some).ok_or_else(|| date.error(format!("{text:?} is not a date such as 2026-12-24")))
@@ -220,7 +223,8 @@ fn balance(node: &Element) -> Result<NamedBalance<'_>, StatementError> {
     Ok(NamedBalance { code, currency, balance: Balance { amount, date } })
 }
 
-/// Fees that the bank has deducted from the amount. What another bank has kept in another currency has no known value in this one.
+/// Sums the charges included in an entry's amount. Charges in another currency are ignored, because their
+/// value in the account's currency is unknown.
 fn deducted_fee(node: &Element, currency: Currency) -> Result<Amount, StatementError> {
     let mut fee = Amount::ZERO;
     let records = node.all("Chrgs").flat_map(|charges| charges.all("Rcrd"));

@@ -1,16 +1,16 @@
-//! Whether statements follow each other: which ones overlap, and which ones are missing in between.
+//! Checks the continuity of an account's statements, detecting overlaps and gaps.
 //!
-//! The result depends on the set of statements only, not on the order in which they were read.
+//! The result depends only on the set of statements, not on the order in which they were imported.
 
 use super::{Format, Statement, StatementNumber};
 use jiff::civil::Date;
 use payments_values::money::{Amount, Currency};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// What is remembered of a statement.
+/// A statement's metadata, which is stored for later reconciliations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Summary {
-    /// Identifies the statement, however its file was saved.
+    /// A content-based key, independent of the file's encoding and formatting.
     pub key: String,
     /// The format of its file.
     pub format: Format,
@@ -30,7 +30,8 @@ pub struct Summary {
     pub opening: Option<Amount>,
     /// Its closing balance.
     pub closing: Option<Amount>,
-    /// The sum of the lines that no statement had before. `None` if it was stored before schema 5.
+    /// The net total of the lines that were new when this statement was imported. `None` if it was stored
+    /// before database schema 5.
     pub counted: Option<Amount>,
     /// See [`super::Revision::created`].
     pub created: Option<String>,
@@ -40,7 +41,7 @@ pub struct Summary {
     pub converted_from: BTreeSet<Currency>,
 }
 
-/// A day of an account, which a bank can correct as a whole.
+/// One account's business day in one currency, the unit that a bank's correction replaces.
 pub type AccountDay = (String, Currency, Date);
 
 impl Summary {
@@ -50,7 +51,8 @@ impl Summary {
         let revision = statement.revision.as_ref();
         let mut first = statement.first_day().unwrap_or_default();
         let mut last = statement.last_day().unwrap_or_default();
-        // Lines of banks may have value dates outside of the statement's period.
+        // Prefer the balances' dates, because a bank's lines may have value dates outside the statement's
+        // period.
         if let Some((opening, closing)) = statement.opening.zip(statement.closing)
             && !statement.format.is_of_provider()
         {
@@ -84,13 +86,13 @@ impl Summary {
         format!("{} {}", self.account, self.name)
     }
 
-    /// The day, if the format has corrections.
+    /// The account and day that this statement covers, if its format supports corrections (BAI2).
     #[must_use]
     pub fn account_day(&self) -> Option<AccountDay> {
         (self.format == Format::Bai2).then(|| (self.account.clone(), self.currency, self.last))
     }
 
-    /// Whether both cover one day at least.
+    /// Whether the two statements' periods have at least one day in common.
     #[must_use]
     pub fn shares_a_day(&self, other: &Self) -> bool {
         self.first <= other.last && other.first <= self.last
@@ -114,7 +116,8 @@ impl Summary {
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {
         let page = |summary: &Self| summary.number.and_then(|number| number.page).unwrap_or(1);
-        // Two downloads of one day would begin with the same balance.
+        // Same-day statements with different opening balances cover different parts of the day. Two downloads
+        // of the same day would open with the same balance.
         let are_parts_of_a_day = self.first == self.last
             && (other.first, other.last, page(other)) == (self.first, self.last, page(self))
             && self.opening.zip(other.opening).is_some_and(|(one, other)| one != other);
@@ -131,7 +134,8 @@ impl Summary {
 pub struct Corrections(BTreeMap<AccountDay, Summary>);
 
 impl Corrections {
-    /// Of two with the same time of creation, the later one in `statements` counts.
+    /// Finds the latest correction of each account and day. If two have the same creation time, the later one
+    /// in `statements` wins.
     pub fn of<'a>(statements: impl Iterator<Item = &'a Summary>) -> Self {
         let mut latest = BTreeMap::<AccountDay, Summary>::new();
         for statement in statements.filter(|statement| statement.replaces) {
@@ -158,7 +162,7 @@ impl Corrections {
     }
 }
 
-/// A place at which the statements of an account do not fit together.
+/// A discontinuity in an account's statements.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Gap<'a> {
     /// Statements are missing between these two.
@@ -170,11 +174,11 @@ pub enum Gap<'a> {
         /// By how much the balance changed in between.
         difference: Option<Amount>,
     },
-    /// The lines that were counted of overlapping statements do not lead to the closing balance of the last one.
+    /// The deduplicated lines of overlapping statements do not add up to the final closing balance.
     Miscounted {
-        /// That statement.
+        /// The last of the overlapping statements.
         last: &'a Summary,
-        /// Its closing balance less the one that the counted lines make.
+        /// The reported closing balance minus the one computed from the lines.
         difference: Amount,
     },
 }
@@ -202,12 +206,14 @@ pub fn gaps(statements: &[Summary]) -> Vec<Gap<'_>> {
         let apart = neighbours.filter(|((before, _), (next, _))| **next - **before > 1);
         gaps.extend(apart.map(|((_, before), (_, next))| Gap::Missing { before, next, difference: None }));
     }
-    // The release that stored those has reported their gaps, and has not kept their opening balances.
+    // Skip gaps before statements stored before database schema 5. Their opening balances were not saved, and
+    // the release that imported them already reported those gaps.
     gaps.retain(|gap| !matches!(gap, Gap::Missing { next, .. } if next.counted.is_none()));
     gaps
 }
 
-/// Sorts by days and numbers. Where those are equal, each statement follows the one that ends with its opening balance.
+/// Orders statements by date and number. Ties are chained by balance, so that each statement opens with the
+/// previous one's closing balance.
 fn in_sequence(mut statements: Vec<&Summary>) -> Vec<&Summary> {
     let place = |summary: &Summary| {
         (summary.first, summary.last, summary.number.map(|number| (number.number, number.page)))
@@ -218,7 +224,8 @@ fn in_sequence(mut statements: Vec<&Summary>) -> Vec<&Summary> {
         let mut by_opening = BTreeMap::<Option<Amount>, VecDeque<&Summary>>::new();
         for statement in equals {
             let queue = by_opening.entry(statement.opening).or_default();
-            // One that leaves the balance unchanged fits only before those that change it.
+            // A statement that leaves the balance unchanged must come before any that moves on from that
+            // balance.
             if statement.opening == statement.closing {
                 queue.push_front(statement);
             } else {
@@ -245,7 +252,8 @@ fn overlapping_groups<'s, 'a>(sequence: &'s [&'a Summary]) -> Vec<&'s [&'a Summa
     let mut groups = Vec::new();
     let (mut start, mut end, mut chain_end) = (0, 0, 0);
     for (index, statement) in sequence.iter().enumerate() {
-        // Those that continue it without a break need no comparison. A day may have thousands of pages.
+        // Skip the statements that continue this one in an unbroken chain of balances. A day may have
+        // thousands of pages, too many to compare pairwise.
         chain_end = chain_end.max(index + 1);
         while sequence.get(chain_end).is_some_and(|next| sequence[chain_end - 1].leads_to(next)) {
             chain_end += 1;
@@ -262,8 +270,9 @@ fn overlapping_groups<'s, 'a>(sequence: &'s [&'a Summary]) -> Vec<&'s [&'a Summa
     groups
 }
 
-/// Within a group of overlapping statements the counted lines must lead from the first opening balance to the last
-/// closing balance, whatever was taken for a repeated line.
+/// Finds the gaps in one bank account's statements. It also verifies deduplication: within a group of
+/// overlapping statements, the counted lines must lead from the first opening balance to the last closing
+/// balance.
 fn find_at_bank<'a>(sequence: &[&'a Summary], corrections: &Corrections, gaps: &mut Vec<Gap<'a>>) {
     let mut before: Option<(&Summary, &[&Summary])> = None;
     for group in overlapping_groups(sequence) {
@@ -273,7 +282,8 @@ fn find_at_bank<'a>(sequence: &[&'a Summary], corrections: &Corrections, gaps: &
         let mut last = latest.copied().unwrap_or(first);
         let counted: Option<Amount> = group.iter().map(|statement| statement.counted).sum();
         let reached = first.opening.zip(counted).map(|(opening, counted)| opening + counted);
-        // Of two downloads that end on one day, the later one has the balance that all lines lead to.
+        // If several downloads end on the same day, the latest is the one whose closing balance matches all
+        // counted lines.
         let ends_there = |statement: &&&Summary| statement.last == last.last && statement.closing == reached;
         let is_corrected = group.iter().any(|statement| corrections.of_day(statement).is_some());
         if let Some(statement) = group.iter().find(ends_there).filter(|_| reached.is_some()) {
@@ -289,19 +299,22 @@ fn find_at_bank<'a>(sequence: &[&'a Summary], corrections: &Corrections, gaps: &
 fn missing_between<'a>(before: &'a Summary, earlier: &[&Summary], later: &[&'a Summary]) -> Option<Gap<'a>> {
     let next = later[0];
     let difference = next.opening.zip(before.closing).map(|(opening, closing)| opening - closing);
-    // Daily statements and longer downloads have separate series of numbers. One of them must continue.
+    // Daily statements and longer downloads are numbered separately, so it is enough for one series to
+    // continue.
     let continues = |next: &&Summary| {
         earlier.iter().rev().any(|before| before.format != next.format || has_next_number(before, next))
     };
     let has_gap = match difference {
         Some(difference) if !difference.is_zero() => true,
-        // Balances agree also if what is missing makes zero, as on accounts that are emptied every day.
+        // Check the statement numbers even if the balances agree. Missing statements can sum to zero, as on
+        // accounts that are swept daily.
         _ => !later.iter().take_while(|other| other.opening == next.opening).any(continues),
     };
     has_gap.then_some(Gap::Missing { before, next, difference })
 }
 
-/// Banks count statements, count days, or restart each year.
+/// Whether `later`'s statement number plausibly follows `earlier`'s. Banks may increment it per statement or
+/// per calendar day, and may restart each year.
 fn has_next_number(earlier: &Summary, later: &Summary) -> bool {
     let Some((before, next)) = earlier.number.zip(later.number) else { return true };
     if next.number == before.number {

@@ -1,4 +1,4 @@
-//! Statements of banks and providers: one type for all formats, and the checks that any of them must pass.
+//! Parses bank and provider statements of every supported format into one type, and validates them.
 //!
 //! ```text
 //!   bytes ─▶ text: encoding, line ends ─▶ camt053, mt940, bai2          ─▶ Statement ─▶ check
@@ -6,7 +6,8 @@
 //!                                            └ spelling: numbers and dates as people's spreadsheets write them
 //! ```
 //!
-//! A file is read whole or refused with the line and the cause: nothing of it is skipped silently.
+//! A file is either parsed completely or rejected with a line number and a reason. Malformed data is never
+//! silently skipped.
 
 mod adyen;
 mod bai2;
@@ -30,10 +31,10 @@ use text::{Source, Text};
 
 pub use spelling::{DateOrder, DecimalSign, Spelling};
 
-/// The longest file that is read: about six million entries of camt.053.
+/// The maximum file size in bytes, enough for about six million camt.053 entries.
 pub const MAX_FILE_LEN: u64 = 4 << 30;
 
-/// Why a statement is refused.
+/// Why a statement file was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct StatementError {
     /// The line of the file, from 1.
@@ -95,7 +96,7 @@ impl Format {
     /// All formats.
     pub const ALL: [Self; 5] = [Self::Camt053, Self::Mt940, Self::Bai2, Self::Stripe, Self::Adyen];
 
-    /// Its name for people.
+    /// The format's display name.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -107,7 +108,7 @@ impl Format {
         }
     }
 
-    /// Whether a payment provider wrote it, and not a bank.
+    /// Whether this is a payment provider's format, as opposed to a bank's.
     #[must_use]
     pub fn is_of_provider(self) -> bool {
         matches!(self, Self::Stripe | Self::Adyen)
@@ -123,7 +124,7 @@ pub struct Balance {
     pub date: Date,
 }
 
-/// A statement's own number, with which statements follow each other.
+/// A statement's sequence number, used to detect missing statements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StatementNumber {
     /// The number. Many banks begin with 1 each year.
@@ -132,7 +133,7 @@ pub struct StatementNumber {
     pub page: Option<u32>,
 }
 
-/// What a line is about.
+/// The kind of movement that a statement line records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LineKind {
     /// A customer paid.
@@ -157,7 +158,7 @@ pub enum LineKind {
     FailedPayment,
     /// A transfer to a seller's connected account. It never reaches the platform's bank.
     SellerTransfer,
-    /// All or part of such a transfer came back.
+    /// A transfer to a seller's connected account was fully or partly reversed.
     ReversedSellerTransfer,
     /// A balance that one of Adyen's batches carries to the next.
     CarriedBalance,
@@ -187,7 +188,8 @@ impl LineKind {
         (Self::Other, "other"),
     ];
 
-    /// The kind in a statement's digest. Stored digests and posting ids were computed with these coarser kinds.
+    /// The coarser kind used in a statement's digest. Stored digests and posting ids depend on this mapping,
+    /// so it must not change.
     fn in_digest(self) -> Self {
         match self {
             Self::FailedPayment => Self::Refund,
@@ -199,7 +201,7 @@ impl LineKind {
     }
 }
 
-/// The automatic pay-out that contains a line, where a report names it in a column.
+/// The automatic pay-out that a provider's report attributes a line to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PayOutName {
     /// The provider's id.
@@ -208,12 +210,12 @@ pub struct PayOutName {
     pub date: Option<Date>,
 }
 
-/// The version of an account's day, in a format in which banks correct what they have reported (BAI2).
+/// The version of one account's data for one day, in formats that let banks correct earlier reports (BAI2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Revision {
     /// The day.
     pub day: Date,
-    /// When the bank made the file. A later file has a greater string.
+    /// The file's creation time, as a string that sorts chronologically.
     pub created: String,
     /// Whether it replaces all that was reported earlier for this account and day. A deletion has no lines.
     pub replaces: bool,
@@ -222,23 +224,23 @@ pub struct Revision {
 /// One movement of money.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// The line of the file in which it begins.
+    /// The line number at which this movement starts in the file.
     pub position: usize,
     /// The day on which it was booked.
     pub date: Date,
-    /// What it is about.
+    /// The kind of movement.
     pub kind: LineKind,
-    /// The change of the balance: fees are deducted.
+    /// The change in the balance, after fees.
     pub net: Amount,
     /// The provider's fee. Negative if it is returned.
     pub fee: Amount,
-    /// The amount in the customer's currency, if that is another one.
+    /// The amount in the customer's currency, if that differs from the statement's.
     pub original: Option<(Amount, Currency)>,
     /// The id that the bank or provider gave this movement.
     pub id: Option<String>,
     /// All references that may name a payment.
     pub references: Vec<String>,
-    /// The text for people.
+    /// The free-text description.
     pub description: String,
     /// The pay-out that contains it.
     pub pay_out: Option<Box<PayOutName>>,
@@ -292,7 +294,7 @@ impl Statement {
         self.lines.iter().map(|line| line.date).min().or_else(|| self.last_day())
     }
 
-    /// A hash of the content. The same statement has the same one, however its file was saved.
+    /// A hash of the parsed content, so it does not depend on the file's encoding or formatting.
     #[must_use]
     pub fn digest(&self) -> String {
         let mut text = format!(
@@ -316,8 +318,8 @@ impl Statement {
         })
     }
 
-    /// Whether the opening balance and the lines make the closing balance. `None` if a balance is missing, so
-    /// that it cannot be told.
+    /// Whether the opening balance plus the lines equals the closing balance. `None` if either balance is
+    /// missing.
     #[must_use]
     pub fn adds_up(&self) -> Option<bool> {
         let (opening, closing) = (self.opening?, self.closing?);
@@ -325,7 +327,7 @@ impl Statement {
         Some(opening.amount + movements == closing.amount)
     }
 
-    /// Refuses a statement whose lines do not lead from its opening to its closing balance.
+    /// Rejects a statement whose opening balance and lines do not add up to its closing balance.
     fn check(self) -> Result<Self, StatementError> {
         if self.adds_up() != Some(false) {
             return Ok(self);
@@ -349,10 +351,11 @@ impl Statement {
     }
 }
 
-/// Reads all statements of a file as a stream. Only their lines are kept in memory.
+/// Detects a file's format and parses all its statements. The file is streamed, and only the parsed lines are
+/// kept in memory.
 ///
 /// # Errors
-/// The file is none of the formats, is cut off, or does not add up. The error has the line and the remedy.
+/// The file has an unknown format, is truncated, or does not add up. The error gives the line and the remedy.
 pub fn read(source: &mut dyn Source, spelling: Spelling) -> Result<Vec<Statement>, StatementError> {
     let text = &mut Text::open(source)?;
     let statements = if text.head().starts_with('<') {
@@ -384,7 +387,7 @@ fn unknown_format(text: &str) -> StatementError {
     StatementError::new(cause)
 }
 
-/// Collects references: without blanks around them, each once, and without the words for "none".
+/// Collects trimmed, unique references, skipping placeholders such as `NONREF`.
 #[derive(Default)]
 struct References {
     seen: BTreeSet<String>,

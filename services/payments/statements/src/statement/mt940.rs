@@ -1,5 +1,5 @@
-//! MT940, SWIFT's customer statement. Banks take liberties with it: references are longer than allowed, headers come
-//! before the first tag, statements have several pages.
+//! MT940, SWIFT's customer statement. Banks take liberties with it: references are longer than allowed,
+//! headers come before the first tag, statements have several pages.
 
 use super::text::Text;
 use super::{
@@ -7,12 +7,12 @@ use super::{
 };
 use jiff::civil::Date;
 
-/// Banks break texts after so many characters, also within a word.
+/// Banks wrap text at this many characters, even in the middle of a word.
 const LINE_WIDTH: usize = 65;
-/// Two-digit years from here on belong to the last century.
+/// The pivot for two-digit years: this value and above mean 19xx.
 const CENTURY: i16 = 80;
 
-/// A field with its line in the file. The value has no line breaks at its ends.
+/// A tagged field and its line number. `value` has one string per line, without trailing blank lines.
 struct Field {
     line: usize,
     tag: String,
@@ -75,7 +75,7 @@ fn for_each_field(
             let value = vec![value.trim_end().to_owned()];
             finish(open.replace(Field { line: number, tag: tag.to_owned(), value }))?;
         } else if line == "-" || line.starts_with("-}") || line.starts_with(":940:") {
-            // Headers may stand between two statements.
+            // Close the open field, so that headers between statements are not appended to it.
             finish(open.take())?;
         } else if let Some(field) = &mut open {
             field.value.push(line.to_owned());
@@ -120,7 +120,7 @@ impl Draft {
             .ok_or_else(|| missing("opening balance (:60F:)", "it was changed, get the file again"))?;
         let closing = closing
             .ok_or_else(|| missing("closing balance (:62F:)", "the file was cut off, get it again"))?;
-        // Dutch banks write the currency behind the account.
+        // Dutch banks append the currency code to the account number.
         let account =
             account.strip_suffix(currency.code()).unwrap_or(&account).trim_end_matches([' ', '/']).to_owned();
         let name = match number {
@@ -143,11 +143,11 @@ impl Draft {
     }
 }
 
-/// Reads the statements of a file. Each page is one of its own, with its own balances.
+/// Parses the statements of a file. Each page becomes a separate statement with its own balances.
 pub(super) fn read(text: &mut Text<'_>) -> Result<Vec<Statement>, StatementError> {
     let mut statements: Vec<Statement> = Vec::new();
     let mut draft: Option<Draft> = None;
-    // Whether a text (:86:) belongs to the last movement.
+    // Whether the next :86: field describes the preceding :61: line.
     let mut follows_line = false;
     let mut has_references = false;
     for_each_field(text, |field| {
@@ -199,7 +199,8 @@ fn read_number(text: &str) -> Option<StatementNumber> {
     Some(StatementNumber { number: number.parse().ok()?, page: page.parse().ok() })
 }
 
-/// Banks that count 30 days in each month write 29 and 30 February for the last day of that month.
+/// Builds a date, mapping 29 and 30 February to the month's last day. Banks that use 30-day months write such
+/// dates.
 fn calendar_day(year: i16, month: i8, day: i8) -> Option<Date> {
     if month == 2 && matches!(day, 29 | 30) {
         return Date::new(year, month, 1).ok().map(Date::last_of_month);
@@ -218,7 +219,7 @@ fn read_date(field: &Field, digits: &str) -> Result<Date, StatementError> {
     date().ok_or_else(|| field.error(format!("{digits:?} is not a date such as 261224")))
 }
 
-/// Reads `12,50` up to the first other character.
+/// Parses a leading amount such as `12,50`, and returns it with the remaining text.
 fn read_amount<'a>(field: &Field, text: &'a str) -> Result<(Amount, &'a str), StatementError> {
     let end = text.find(|c: char| !c.is_ascii_digit() && !matches!(c, ',' | '.')).unwrap_or(text.len());
     let (amount, rest) = text.split_at(end);
@@ -227,7 +228,7 @@ fn read_amount<'a>(field: &Field, text: &'a str) -> Result<(Amount, &'a str), St
     Ok((amount, rest))
 }
 
-/// `C261224EUR1234,56`
+/// Parses a balance field such as `C261224EUR1234,56`.
 fn read_balance(field: &Field) -> Result<(Balance, Currency), StatementError> {
     let text: String = field.first().split_whitespace().collect();
     let wrong = || field.error(format!("{text:?} is not a balance such as C261224EUR1234,56"));
@@ -247,20 +248,21 @@ fn read_balance(field: &Field) -> Result<(Balance, Currency), StatementError> {
     }
 }
 
-/// The booking day has no year: it is the one nearest to the value day.
+/// Completes a booking date, which has no year in MT940, with the year that puts it closest to the value
+/// date.
 fn with_nearest_year(value: Date, month: i8, day: i8) -> Option<Date> {
     let distance = |date: &Date| value.until(*date).map_or(i32::MAX, |span| span.get_days().abs());
     let years = [value.year() - 1, value.year(), value.year() + 1];
     years.into_iter().filter_map(|year| calendar_day(year, month, day)).min_by_key(distance)
 }
 
-/// `2612241224C12,50NTRFreference//bank's reference`
+/// Parses a :61: statement line such as `2612241224C12,50NTRFreference//bank's reference`.
 fn read_line(field: &Field) -> Result<Line, StatementError> {
     let text = field.first().trim();
     let wrong = || field.error(format!("{text:?} is not a movement such as 2612241224C12,50NTRFREFERENCE"));
     let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
     let (dates, rest) = text.split_at(digits);
-    // Blanks or zeros may stand in the place of the booking day.
+    // An absent booking date may be written as blanks or zeros.
     let rest = rest.trim_start();
     let dates = dates.strip_suffix("0000").filter(|value| value.len() == 6).unwrap_or(dates);
     let value = read_date(field, dates.get(..6).ok_or_else(wrong)?)?;
@@ -274,7 +276,8 @@ fn read_line(field: &Field) -> Result<Line, StatementError> {
         12 => read_date(field, &dates[6..])?,
         _ => return Err(wrong()),
     };
-    // A reversal of a credit takes money away. "CR" is a credit with the third letter of its currency.
+    // "RC" (reversal of a credit) is a debit. "CR" is not a reversal: it is "C" followed by the funds code,
+    // the currency's third letter.
     let marks = [("RC", false), ("RD", true), ("EC", true), ("ED", false), ("C", true), ("D", false)];
     let (mark, is_credit) = marks.iter().find(|(mark, _)| rest.starts_with(mark)).ok_or_else(wrong)?;
     let rest = &rest[mark.len()..];
@@ -328,7 +331,7 @@ fn describe(line: &mut Line, value: &[String]) {
     line.description = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ");
 }
 
-/// The value behind a tag, up to the next one.
+/// Extracts the value that follows a tag such as `EREF+` or `/EREF/`, up to the next tag.
 fn value_of(rest: &str, has_slashes: bool) -> &str {
     if has_slashes {
         return rest.split('/').next().unwrap_or(rest);
@@ -339,8 +342,8 @@ fn value_of(rest: &str, has_slashes: bool) -> &str {
     rest[..end].split_whitespace().next().unwrap_or_default()
 }
 
-/// German banks number the parts of the text: `166?00SEPA-GUTSCHRIFT?20EREF+ORDER-1?32NAME`. The parts 20 to 29
-/// and 60 to 63 are one text.
+/// Flattens the numbered :86: subfields that German banks use, such as
+/// `166?00SEPA-GUTSCHRIFT?20EREF+ORDER-1?32NAME`. Subfields 20 to 29 and 60 to 63 form one continuous text.
 fn unpack_german(text: &str) -> Option<String> {
     if !text.get(..3)?.bytes().all(|b| b.is_ascii_digit()) {
         return None;
@@ -354,7 +357,7 @@ fn unpack_german(text: &str) -> Option<String> {
             Some(20..=29 | 60..=63) => purpose.push_str(&part[2..]),
             Some(0 | 32 | 33) => others.push(part[2..].trim()),
             Some(_) => {}
-            // The separator stands in the text itself.
+            // No subfield number follows, so this separator is a literal character of the text.
             None => purpose.extend([&separator.to_string(), part]),
         }
     }

@@ -1,14 +1,15 @@
-//! Numbers and dates as spreadsheets and people write them.
+//! Parses numbers and dates in the locale-dependent formats that spreadsheets produce.
 //!
-//! `1.234` and `01/02/2026` mean different things in different countries. One cell does not tell, but the others
-//! of the file often do. If none does, the file is refused and the caller must name the spelling: a guess would
-//! be off by a factor of a thousand, or by months.
+//! `1.234` and `01/02/2026` mean different things in different countries. A single cell can be ambiguous, so
+//! the format is inferred from the whole file. If that does not settle it, the file is rejected and the
+//! caller must specify the format, because a wrong guess would be off by a factor of a thousand, or by
+//! months.
 
 use super::StatementError;
 use jiff::civil::Date;
 use payments_values::money::{Amount, AmountError, Currency};
 
-/// The character before the fraction of a number.
+/// The decimal separator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecimalSign {
     /// 1,234.56
@@ -26,10 +27,10 @@ pub enum DateOrder {
     MonthFirst,
 }
 
-/// How a file writes numbers and dates, as far as the caller knows it.
+/// The number and date formats that the caller specifies. Those left as `None` are inferred from the file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Spelling {
-    /// The sign before the fraction.
+    /// The decimal separator.
     pub decimal_sign: Option<DecimalSign>,
     /// The order of day and month.
     pub date_order: Option<DateOrder>,
@@ -52,7 +53,8 @@ pub fn is_shortened(cell: &str) -> bool {
     are_digits(exponent) && digits.split(['.', ',']).all(are_digits)
 }
 
-/// The value of a number such as `1.25000E+03` that has kept all of its digits.
+/// Parses scientific notation such as `1.25000E+03`, but only if it has enough digits to be exact to the
+/// currency's minor unit.
 fn exact_exponent(cell: &str, currency_digits: usize) -> Option<Amount> {
     let (mantissa, exponent) = cell.split_once(['E', 'e'])?;
     let exponent: usize = exponent.strip_prefix('+')?.parse().ok()?;
@@ -75,7 +77,7 @@ fn digits_of(cell: &str, currency: Option<Currency>) -> Option<Digits> {
     if let Some(inner) = cell.strip_prefix('(').and_then(|cell| cell.strip_suffix(')')) {
         (is_negative, cell) = (true, inner);
     }
-    // Signs and currencies stand on either side, in any order.
+    // The sign and the currency may come before or after the number, in either order.
     let is_sign = |c: char| matches!(c, '-' | '−' | '–' | '+');
     for _ in 0..2 {
         cell = cell.trim();
@@ -100,7 +102,7 @@ fn digits_of(cell: &str, currency: Option<Currency>) -> Option<Digits> {
     is_number.then_some(Digits { is_negative, text })
 }
 
-/// What one number tells about the decimal sign.
+/// What one number reveals about the file's decimal separator.
 enum Evidence {
     Sure(DecimalSign),
     Ambiguous,
@@ -125,13 +127,13 @@ fn evidence(number: &str, currency: Option<Currency>) -> Evidence {
     let could_be_group = number.len() - at == 4 && (1..=3).contains(&at) && !number.starts_with('0');
     match currency.map(Currency::digits) {
         _ if !could_be_group => Evidence::Sure(sign_of(last)),
-        // Such a currency has no fractions.
+        // The currency has no minor unit, so this must be a thousands separator.
         Some(0) => Evidence::Sure(other(sign_of(last))),
         _ => Evidence::Ambiguous,
     }
 }
 
-/// A cell with its line.
+/// A cell's text, with its line number for error messages.
 #[derive(Clone, Copy, Debug)]
 pub struct Cell<'a> {
     /// The line of the file.
@@ -142,11 +144,11 @@ pub struct Cell<'a> {
     pub currency: Option<Currency>,
 }
 
-/// What the cells of a file have shown so far about one of its conventions.
+/// The evidence gathered so far about a file's decimal separator or date order.
 struct Clues<T> {
-    /// The first cell that allows one reading only: the reading, the line and the text.
+    /// The first unambiguous cell: the format that it implies, its line and its text.
     sure: Option<(T, usize, String)>,
-    /// The first cell that allows both.
+    /// The line and text of the first ambiguous cell.
     ambiguous: Option<(usize, String)>,
 }
 
@@ -188,10 +190,10 @@ impl<T: Copy + PartialEq> Clues<T> {
 pub struct DecimalSignFinder(Clues<DecimalSign>);
 
 impl DecimalSignFinder {
-    /// Looks at one more amount.
+    /// Adds the evidence from one amount.
     ///
     /// # Errors
-    /// It contradicts an earlier one.
+    /// Its decimal separator contradicts an earlier amount's.
     pub fn add(&mut self, cell: Cell<'_>) -> Result<(), StatementError> {
         if cell.text.is_empty() {
             return Ok(());
@@ -204,10 +206,10 @@ impl DecimalSignFinder {
         Ok(())
     }
 
-    /// The decimal sign.
+    /// Returns the inferred decimal separator.
     ///
     /// # Errors
-    /// All amounts can be read in two ways.
+    /// Some amount is ambiguous, and no other settles the question.
     pub fn finish(self) -> Result<DecimalSign, StatementError> {
         self.0.finish(DecimalSign::Point, "--decimal-sign point or --decimal-sign comma")
     }
@@ -252,21 +254,21 @@ pub fn parse_amount(cell: Cell<'_>, sign: DecimalSign) -> Result<Amount, Stateme
     Ok(if number.is_negative { -amount } else { amount })
 }
 
-/// A date whose day and month may be exchanged.
+/// A parsed date whose order of day and month may still be unknown.
 enum Written {
     Date(Date),
-    /// The first number, the second one, the year.
+    /// Day and month in unknown order, as written, followed by the year.
     Slashes(i8, i8, i16),
 }
 
-/// Spreadsheets count days from here. The serials are those of this century.
+/// Day zero of spreadsheet serial dates. `SERIALS` accepts only the years 2000 to 2099.
 const SERIAL_ZERO: Date = jiff::civil::date(1899, 12, 30);
 const SERIALS: std::ops::Range<i32> = 36_526..73_051;
 
 const MONTHS: [&str; 12] =
     ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 
-/// The date at the beginning of a cell. A time behind it does not matter.
+/// Parses the date at the start of a cell, ignoring any time after it.
 fn written(cell: &str) -> Option<Written> {
     let cell = clean(cell);
     let numbers = |text: &str| -> Option<Vec<(usize, i16)>> {
@@ -319,10 +321,10 @@ fn written(cell: &str) -> Option<Written> {
 pub struct DateOrderFinder(Clues<DateOrder>);
 
 impl DateOrderFinder {
-    /// Looks at one more date.
+    /// Adds the evidence from one date.
     ///
     /// # Errors
-    /// It contradicts an earlier one.
+    /// Its order of day and month contradicts an earlier date's.
     pub fn add(&mut self, cell: Cell<'_>) -> Result<(), StatementError> {
         const DIFFERENCE: &str = "day and month in different orders";
         let Some(Written::Slashes(first, second, _)) = written(cell.text) else { return Ok(()) };
@@ -336,10 +338,10 @@ impl DateOrderFinder {
         Ok(())
     }
 
-    /// The order.
+    /// Returns the inferred order of day and month.
     ///
     /// # Errors
-    /// All dates can be read in two ways.
+    /// Some date is ambiguous, and no other settles the question.
     pub fn finish(self) -> Result<DateOrder, StatementError> {
         self.0.finish(DateOrder::DayFirst, "--date-order day-first or --date-order month-first")
     }

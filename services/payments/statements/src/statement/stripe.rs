@@ -1,5 +1,6 @@
-//! Balance transactions of Stripe as CSV: the export of the dashboard, and the itemized reports "Balance change from
-//! activity", "Payout reconciliation" and "Payouts". They have no balances; each row says what it changes.
+//! Parses Stripe's balance transactions from CSV: the dashboard's export, and the itemized reports "Balance
+//! change from activity", "Payout reconciliation" and "Payouts". These files list only changes, with no
+//! opening or closing balance.
 
 use super::spelling::Spelling;
 use super::table::{Column, Conventions, Names, Row, Table};
@@ -20,11 +21,11 @@ const CUSTOMER_AMOUNT: Names = &["customerfacingamount"];
 const CUSTOMER_CURRENCY: Names = &["customerfacingcurrency"];
 const PAY_OUT: Names = &["automaticpayoutid"];
 const PAY_OUT_DATE: Names = &["automaticpayouteffectiveatutc", "automaticpayouteffectiveat"];
-/// The account of rows that name none.
+/// The account name used for rows that have no connected account.
 pub(super) const OWN_ACCOUNT: &str = "Stripe";
 const ACCOUNT: Names = &["connectedaccount", "account"];
 const DESCRIPTION: Names = &["description"];
-/// Columns with ids of Stripe that may name a payment, a refund or a pay-out.
+/// The columns whose ids may identify a payment, a refund or a pay-out.
 const IDS: [Names; 9] = [
     &["sourceid", "source"],
     &["paymentintentid"],
@@ -37,15 +38,15 @@ const IDS: [Names; 9] = [
     &["orderid"],
 ];
 
-/// How the ids of objects begin that cause a balance transaction.
+/// The id prefixes of the source objects that cause balance transactions, such as charges and refunds.
 const SOURCE_PREFIXES: [&str; 7] = ["ch_", "py_", "re_", "pyr_", "tr_", "trr_", "po_"];
 
-/// The table, if the file is one of these reports.
+/// Returns the table if the file has the header of a supported Stripe report.
 pub(super) fn table(text: &Text<'_>) -> Option<Table> {
     Table::find(text, &[ID, KIND, GROSS, FEE, NET, CURRENCY, CREATED])
 }
 
-/// The kind of a reporting category, or of a type of balance transaction.
+/// Maps Stripe's reporting category or balance transaction type to a line kind.
 pub(super) fn kind(name: &str, description: &str) -> LineKind {
     match name.to_ascii_lowercase().replace(' ', "_").as_str() {
         "charge" | "payment" => LineKind::Payment,
@@ -71,7 +72,7 @@ pub(super) fn kind(name: &str, description: &str) -> LineKind {
         | "reserve_release"
         | "payout_minimum_balance_hold"
         | "payout_minimum_balance_release" => LineKind::Reserve,
-        // The dashboard's export calls disputes adjustments.
+        // The dashboard's export labels disputes as adjustments, so classify them by their description.
         "adjustment" => match description.to_ascii_lowercase() {
             text if text.contains("reversal") => LineKind::ReversedChargeback,
             text if text.contains("chargeback") || text.contains("dispute") => LineKind::Chargeback,
@@ -155,7 +156,7 @@ pub(super) fn read(
     Ok(lines.into_iter().map(|((account, currency), lines)| statement(account, currency, lines)).collect())
 }
 
-/// The statement of these lines, named after its days.
+/// Builds a statement from `lines`, named after their date range.
 pub(super) fn statement(account: String, currency: Currency, lines: Vec<Line>) -> Statement {
     let days = lines.iter().map(|line| line.date);
     let name = format!("{} to {}", days.clone().min().unwrap_or_default(), days.max().unwrap_or_default());
@@ -173,7 +174,8 @@ pub(super) fn statement(account: String, currency: Currency, lines: Vec<Line>) -
     }
 }
 
-/// The amount that the customer saw, with the sign of the balance's change, if Stripe has converted it.
+/// If Stripe converted the payment, returns the amount in the customer's currency with the same sign as
+/// `gross`.
 pub(super) fn original(
     (amount, currency): (Amount, Currency),
     (gross, settled_in): (Amount, Currency),
@@ -202,7 +204,7 @@ fn line(
         converted = original((paid, paid_in), (gross, currency));
     }
     let mut pay_out = None;
-    // A pay-out's own row names it too, and is not a part of it.
+    // A pay-out's own row also carries the pay-out id, but must not count towards its itemized total.
     if kind != LineKind::PayOut && !row.text(columns.pay_out).is_empty() {
         let has_date = !row.text(columns.pay_out_date).is_empty();
         let date = has_date.then(|| row.date(columns.pay_out_date, conventions)).transpose()?;
@@ -222,7 +224,8 @@ fn line(
     })
 }
 
-/// The gross amount and the fee, as they change Stripe's balance.
+/// Reads a row's gross amount and fee, checks them against its net amount, and normalises their signs so that
+/// `gross - fee` is the change in the balance.
 fn amounts(
     row: &Row,
     kind: LineKind,

@@ -1,5 +1,5 @@
-//! Stripe's balance transactions as its API lists them. They become the same lines as the rows of its reports, so both
-//! sources can be mixed.
+//! Stripe's balance transactions as its API lists them. They become the same lines as the rows of its
+//! reports, so both sources can be mixed.
 
 use super::stripe::{OWN_ACCOUNT, kind, original, statement};
 use super::{Amount, Currency, Line, References, Statement, StatementError};
@@ -12,7 +12,8 @@ use std::ops::Range;
 /// Fields of a transaction's source that name the objects it belongs to.
 const RELATED: [&str; 3] = ["payment_intent", "charge", "transfer"];
 
-/// Digits of amounts at Stripe. They differ from ISO 4217 for some currencies.
+/// The number of decimal places that Stripe uses for a currency. For some currencies it differs from
+/// ISO 4217.
 #[must_use]
 pub fn digits(currency: Currency) -> usize {
     match currency.code() {
@@ -49,7 +50,7 @@ impl Listing {
             .append_pair("created[gte]", &self.period.start.to_string())
             .append_pair("created[lt]", &self.period.end.to_string())
             .append_pair("limit", "100")
-            // Only the source has the payment's id, and the amount before a conversion.
+            // Expand the source object, since only it has the payment's id and the amount before conversion.
             .append_pair("expand[]", "data.source")
             .extend_pairs(self.after.iter().map(|after| ("starting_after", after)));
         (!self.is_complete).then(|| format!("/v1/balance_transactions?{}", query.finish()))
@@ -85,8 +86,8 @@ impl Listing {
         Ok(())
     }
 
-    /// A statement for each day and currency. A day that is fetched again after a restore of the database thus gives
-    /// its fees the same transaction id.
+    /// Returns one statement per day and currency. Splitting by day keeps the fee postings' ids stable if a
+    /// day is fetched again after a database restore.
     #[must_use]
     pub fn into_statements(self) -> Vec<Statement> {
         let of_day = |((_, currency), mut lines): ((Date, Currency), Vec<Line>)| {
@@ -99,12 +100,13 @@ impl Listing {
     }
 }
 
-/// An id, or the id of the object in its place.
+/// Reads an expandable Stripe field, which is either an id or an object with an `id`.
 fn id_of(value: &Value) -> &str {
     value.as_str().or_else(|| value["id"].as_str()).unwrap_or_default()
 }
 
-/// The time, currency and line of a transaction. The error is the name of a field.
+/// Parses a balance transaction into its creation time, currency and line. The error names the missing or
+/// invalid field.
 fn line(item: &Value) -> Result<(i64, Currency, Line), &'static str> {
     let money = |object: &Value, name: &'static str| {
         let currency = object["currency"].as_str().and_then(Currency::from_code).ok_or("currency")?;

@@ -1,5 +1,5 @@
-//! Tables in CSV, as providers write and spreadsheets save them: any separator, rows above the header, columns in
-//! any order, blank rows.
+//! A tolerant CSV reader for files that providers export or spreadsheets re-save. It accepts several
+//! separators, rows above the header, any column order, and blank rows.
 
 use super::spelling::{
     self, Cell, DateOrder, DateOrderFinder, DecimalSign, DecimalSignFinder, Spelling, clean,
@@ -12,12 +12,13 @@ use std::io::Read;
 
 /// Separators that spreadsheets use.
 const SEPARATORS: [u8; 4] = *b",;\t|";
-/// Rows in which the header is looked for.
+/// How many leading rows are searched for the header.
 const HEADER_ROWS: usize = 50;
-/// A row that is appended to the file, and that no file contains. A quote that is left open swallows it.
+/// A sentinel row appended to the input to detect truncation: an unclosed quote absorbs it into the last
+/// cell. Valid files never contain this character.
 const END_MARK: &str = "\0";
 
-/// The names of a column, in the spelling of [`normalize`].
+/// The alternative names of one column, in the form that [`normalize`] produces.
 pub type Names = &'static [&'static str];
 
 /// A table whose header is known.
@@ -35,7 +36,8 @@ pub struct Row {
     cells: StringRecord,
 }
 
-/// A column's name without everything that differs between reports: case, blanks, underlines, brackets.
+/// Reduces a column title to lower-case letters and digits, since case, spacing and punctuation differ
+/// between reports.
 #[must_use]
 pub fn normalize(title: &str) -> String {
     title.chars().filter(|c| c.is_alphanumeric()).flat_map(char::to_lowercase).collect()
@@ -63,7 +65,7 @@ impl Table {
     /// Calls `visit` with each row below the header.
     ///
     /// # Errors
-    /// Those of `visit`; or a row is malformed, or the last one is cut off.
+    /// `visit` fails, a row is malformed, or the last row is truncated.
     pub fn for_each_row(
         &self,
         text: &mut Text<'_>,
@@ -103,16 +105,17 @@ impl Table {
         Some(Column(index))
     }
 
-    /// The columns whose title has this part, with their titles.
+    /// The columns whose normalised title contains `part`.
     pub fn columns_with<'a>(&'a self, part: &'a str) -> impl Iterator<Item = Column> + 'a {
         let columns = self.columns.iter().enumerate();
         columns.filter(move |(_, column)| column.contains(part)).map(|(index, _)| Column(index))
     }
 
-    /// Finds how the file writes the numbers and dates of these columns.
+    /// Infers the file's decimal separator and date order from the given columns, unless `spelling` specifies
+    /// them.
     ///
     /// # Errors
-    /// They can be read in two ways, and the caller did not say which one counts.
+    /// The values are ambiguous or contradictory, and `spelling` does not settle the format.
     pub fn conventions(
         &self,
         text: &mut Text<'_>,
@@ -166,10 +169,10 @@ impl Row {
         column.and_then(|column| self.cells.get(column.0)).map_or("", clean)
     }
 
-    /// A reference, with all of its digits.
+    /// Reads a reference, checking that it has not lost digits.
     ///
     /// # Errors
-    /// A spreadsheet has shortened it.
+    /// A spreadsheet has converted it to scientific notation.
     pub fn reference(&self, column: Option<Column>) -> Result<&str, StatementError> {
         let text = self.text(column);
         if spelling::is_shortened(text) {
@@ -183,10 +186,10 @@ impl Row {
         Ok(text)
     }
 
-    /// The amount in a column; zero if there is none.
+    /// The amount in a column, or zero if the column is absent or the cell is empty.
     ///
     /// # Errors
-    /// It is no amount.
+    /// The cell is not a valid amount.
     pub fn amount(
         &self,
         column: Option<Column>,
@@ -200,7 +203,7 @@ impl Row {
     /// The date in a column.
     ///
     /// # Errors
-    /// It is no date.
+    /// The cell is not a valid date.
     pub fn date(&self, column: Option<Column>, conventions: Conventions) -> Result<Date, StatementError> {
         let cell = column
             .map_or(Cell { line: self.line, text: "", currency: None }, |column| self.cell(column, None));
@@ -210,7 +213,7 @@ impl Row {
     /// The currency in a column.
     ///
     /// # Errors
-    /// It is none of ISO 4217.
+    /// The cell is not an ISO 4217 currency code.
     pub fn currency(&self, column: Option<Column>) -> Result<Currency, StatementError> {
         let text = self.text(column);
         if text.is_empty() {

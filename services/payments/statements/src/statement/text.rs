@@ -1,10 +1,10 @@
-//! From the bytes of a file to its text: encodings, byte order marks and line ends as programs write them.
+//! Decodes a file to UTF-8 text: detects its encoding, strips byte order marks, and normalises line endings.
 
 use super::{MAX_FILE_LEN, StatementError};
 use encoding_rs::{Decoder, Encoding, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::io::{self, BufRead, Read, Seek, SeekFrom};
 
-/// Beginnings of files that are no text, and what to do with them.
+/// The magic bytes of common binary formats, each with advice for the user.
 const NO_TEXT: [(&[u8], &str); 5] = [
     (b"\x1f\x8b", "this is a compressed file (gzip): unpack it first"),
     (b"%PDF", "this is a PDF: download the statement as camt.053, MT940, BAI2 or CSV"),
@@ -12,14 +12,15 @@ const NO_TEXT: [(&[u8], &str); 5] = [
     (b"7z\xbc\xaf", "this is a compressed file (7z): unpack it first"),
     (b"Rar!", "this is a compressed file (RAR): unpack it first"),
 ];
-/// How many bytes decide the encoding.
+/// How many leading bytes are examined for UTF-16 or an XML encoding declaration.
 const SAMPLE_LEN: usize = 4096;
 /// How many bytes are read at a time.
 const BLOCK_LEN: u64 = 64 << 10;
-/// How much text decides the format.
+/// How many leading bytes of text are used to detect the statement format.
 const HEAD_LEN: usize = 256 << 10;
 
-/// Bytes that can be read more than once: the encoding, and the spelling of numbers, depend on the whole file.
+/// A seekable input. Detecting the encoding and the number format each takes an extra pass over the whole
+/// file.
 pub trait Source: Read + Seek {}
 
 impl<T: Read + Seek> Source for T {}
@@ -114,7 +115,8 @@ pub struct TextReader<'a> {
     consumed: usize,
     /// The line in which the next block begins.
     line: usize,
-    /// The last character of the previous block, as it is in the file.
+    /// The last character of the previous block, before line endings were normalised. It detects a CRLF split
+    /// across blocks.
     last: Option<char>,
 }
 
@@ -132,7 +134,8 @@ impl TextReader<'_> {
         self.text.clear();
         self.consumed = 0;
         self.text.reserve(decoder.max_utf8_buffer_length(self.bytes.len()).unwrap_or_default());
-        // The capacity suffices for the whole block, and malformed bytes become U+FFFD.
+        // The result can be ignored: the reserved capacity fits the whole block, and malformed bytes become
+        // U+FFFD.
         let _ = decoder.decode_to_string(&self.bytes, &mut self.text, is_end);
         if is_end {
             self.decoder = None;
@@ -199,8 +202,8 @@ fn reject_binary(sample: &[u8]) -> Result<(), StatementError> {
     Ok(())
 }
 
-/// The encoding by the byte order mark, by the zeros of UTF-16, by the XML declaration; else UTF-8 if it is
-/// valid, and the encoding of Western Windows if it is not.
+/// Detects the encoding. It tries, in order: a byte order mark, UTF-16's pattern of zero bytes, valid UTF-8,
+/// and the XML declaration. The fallback is Windows-1252.
 fn encoding(sample: &[u8], source: &mut dyn Source) -> io::Result<&'static Encoding> {
     if let Some((encoding, _)) = Encoding::for_bom(sample) {
         return Ok(encoding);
@@ -225,7 +228,7 @@ fn is_utf8(source: &mut dyn Source) -> io::Result<bool> {
     while read_block(source, &mut bytes)? > 0 {
         let valid = match std::str::from_utf8(&bytes) {
             Ok(text) => text.len(),
-            // The next block has the rest of the character.
+            // The block ends in the middle of a character, so keep those bytes for the next block.
             Err(error) if error.error_len().is_none() => error.valid_up_to(),
             Err(_) => return Ok(false),
         };

@@ -1,12 +1,12 @@
-//! XML as a stream of small trees. The caller takes each element that it has understood out of the tree, so a long
-//! document needs no more memory than its largest remaining element.
+//! A streaming XML reader that builds small trees. The caller discards each element once it has processed it,
+//! so memory use depends on the largest retained element instead of the document's size.
 
 use super::StatementError;
 use super::text::{TextReader, count_line_breaks};
 use quick_xml::events::{BytesRef, BytesStart, Event};
 use std::fmt::Display;
 
-/// No bank statement is nested half as deeply.
+/// The nesting limit, more than twice the depth of any real bank statement.
 const MAX_DEPTH: usize = 64;
 
 /// An element, without its namespace.
@@ -16,7 +16,7 @@ pub(super) struct Element {
     pub(super) line: usize,
     /// The text before its first child.
     pub(super) text: String,
-    /// The attribute `Ccy`, the only one of ISO 20022.
+    /// The `Ccy` attribute, the only attribute that ISO 20022 uses.
     pub(super) currency: String,
     pub(super) children: Vec<Element>,
 }
@@ -43,8 +43,8 @@ impl Element {
     }
 }
 
-/// Calls `visit` at the end of each element, with the elements around it. The element is added to its parent if
-/// `visit` returns `true`. The text may hold several documents.
+/// Calls `visit` with each element and its ancestors when the element closes. The element is kept as a child
+/// of its parent only if `visit` returns `true`. The text may contain several documents.
 pub(super) fn read(
     text: TextReader<'_>,
     mut visit: impl FnMut(&Element, &[Element]) -> Result<bool, StatementError>,
@@ -103,7 +103,7 @@ fn begin(start: &BytesStart<'_>, line: usize) -> Result<Element, StatementError>
 fn add_text(open: &mut [Element], text: &[u8], line: usize) -> Result<(), StatementError> {
     match open.last_mut() {
         Some(element) if element.children.is_empty() => element.text.push_str(utf8(text, line)?),
-        // Files that were joined keep their byte order marks.
+        // Allow byte order marks between documents, since concatenated files keep theirs.
         None if !utf8(text, line)?.chars().all(|c| c.is_whitespace() || c == '\u{feff}') => {
             return Err(damaged(line, "text outside of the document"));
         }

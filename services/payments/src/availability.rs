@@ -1,9 +1,9 @@
-//! Whether the provider and the wallet answer. When one of them is back after an outage, the payments that wait for their
-//! next attempt go on at once: their times to wait were meant for an outage that is over.
+//! Detects outages of the provider and the wallet. When an outage ends, payments that are backing off are
+//! retried immediately, since the reason for their delay is gone.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
-/// Requests in a row without an answer that make an outage.
+/// The number of consecutive failed requests that counts as an outage.
 const OUTAGE: u32 = 3;
 
 /// The availability of one service.
@@ -14,14 +14,15 @@ pub struct Availability {
 }
 
 impl Default for Availability {
-    /// Nothing is known yet: the first answer counts as the end of an outage, since this process may have caused one.
+    /// Starts in the outage state, so that the first response counts as a recovery. This process may itself
+    /// have been the cause of an outage.
     fn default() -> Self {
         Self { unanswered: AtomicU32::new(OUTAGE), has_recovered: AtomicBool::new(false) }
     }
 }
 
 impl Availability {
-    /// Takes the status of an answer, or `None` without one.
+    /// Records a response's HTTP status, or `None` if there was no response.
     pub fn record(&self, status: Option<u16>) {
         match status {
             None | Some(500..) => {
@@ -29,7 +30,7 @@ impl Availability {
                     (count < OUTAGE).then_some(count + 1)
                 });
             }
-            // Too many requests: more of them at once would not help.
+            // Rate limiting does not count as a recovery: a burst of retries would only make it worse.
             Some(429) => {}
             Some(_) => {
                 if self.unanswered.swap(0, Ordering::AcqRel) >= OUTAGE {
@@ -54,7 +55,7 @@ mod tests {
         let provider = Availability::default();
         provider.record(Some(200));
         assert!(provider.take_recovery() && !provider.take_recovery());
-        // A few failures among answers are none.
+        // Scattered failures between successful responses are not an outage.
         for status in [None, Some(503), Some(200), None, Some(404), Some(500), Some(429), None, Some(200)] {
             provider.record(status);
             assert!(!provider.take_recovery());

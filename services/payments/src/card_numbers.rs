@@ -1,7 +1,8 @@
 //! Finds card numbers in requests: storing one would put the service in the scope of PCI DSS.
 //!
-//! One number in ten passes the Luhn check, so that alone would reject many ordinary values. A card number also has the
-//! prefix and length of a card network, is grouped like one, and is not part of an IBAN, a UUID or a hash.
+//! One number in ten passes the Luhn check, so that alone would reject many ordinary values. A card number
+//! also has the prefix and length of a card network, is grouped like one, and is not part of an IBAN, a UUID
+//! or a hash.
 
 use std::ops::RangeInclusive;
 
@@ -31,16 +32,16 @@ const NETWORKS: [(RangeInclusive<u32>, &[usize]); 21] = [
     (9792..=9792, &[16]),         // Troy
     (9860..=9860, &[16]),         // Humo
 ];
-/// The most characters between two groups of one number, as in `4242 - 4242`.
+/// The maximum number of separator characters between two digit groups, as in `4242 - 4242`.
 const LONGEST_GAP: usize = 3;
-/// The most groups that are printed on a card.
+/// The maximum number of digit groups printed on a card.
 const MOST_GROUPS: usize = 5;
 const IBAN_LENGTHS: RangeInclusive<usize> = 15..=34;
 const UUID: &[u8] = b"xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx";
 /// Hexadecimal words of this length or more are hashes and object ids.
 const SHORTEST_HASH: usize = 24;
 
-/// Consecutive digits, and what separates them from the previous group of their number.
+/// A run of digits, and the separator that precedes it.
 struct Group<'a> {
     gap: &'a [u8],
     digits: &'a [u8],
@@ -69,7 +70,8 @@ pub fn contains_card_number(text: &str) -> bool {
     has_card_number(&groups)
 }
 
-/// The ASCII character that another keyboard or a word processor has replaced; `?` if there is none.
+/// Maps Unicode digits, dashes and spaces to their ASCII equivalents. Other characters that do not fit in a
+/// byte become `?`.
 fn to_ascii(character: char) -> u8 {
     // Arabic, Persian and full-width digits.
     let zero = ['\u{660}', '\u{6f0}', '\u{ff10}'].map(u32::from).into_iter();
@@ -142,22 +144,24 @@ fn is_iban(text: &[u8]) -> bool {
     is_form && moved().fold(0, |rest, value| (rest * if value > 9 { 100 } else { 10 } + value) % 97) == 1
 }
 
-/// Whether a text is the number of a bank account: an IBAN, or digits alone.
+/// Whether a string looks like a bank account number: a valid IBAN, or only digits.
 #[must_use]
 pub fn is_bank_account_number(text: &str) -> bool {
     let text: Vec<u8> = text.bytes().filter(|b| !matches!(b, b' ' | b'-' | b'.' | b'/')).collect();
     text.iter().all(u8::is_ascii_digit) || is_iban(&text)
 }
 
-/// Looks at all neighbouring groups: a quantity may precede the number, and the expiry date follow it.
+/// Whether any run of adjacent groups forms a card number. It need not span all groups: a quantity may
+/// precede it, and an expiry date may follow.
 fn has_card_number(groups: &[Group<'_>]) -> bool {
     let Some((first, rest)) = groups.split_first() else { return false };
     let length: usize = groups.iter().map(|group| group.digits.len()).sum();
-    // E.164 permits 15 digits.
+    // A `+` and up to 15 digits is an E.164 phone number.
     if first.gap.ends_with(b"+") && length <= 15 {
         return false;
     }
-    // People misplace spaces. Ids and dates use other separators, and phone numbers are shorter.
+    // Match 16 space-separated digits in any grouping, because people misplace spaces. Ids and dates use
+    // other separators, and phone numbers are shorter.
     if length == 16
         && !rest.is_empty()
         && rest.iter().all(|group| group.gap == b" ")

@@ -1,37 +1,38 @@
-//! Each try of a buyer to pay, as the provider reports it: the source of acceptance rates.
+//! Records buyers' payment attempts as the provider reports them. Acceptance rates are computed from these
+//! records.
 
 use crate::database::{Connection, DatabaseError};
 use crate::time::Time;
 use serde_json::Value;
 use std::time::Duration;
 
-/// An event that arrives so soon is as old as its arrival.
+/// A charge reported within this time of its creation is timestamped with its arrival time.
 const PROMPT: Duration = Duration::from_secs(10);
 
-/// A try to pay.
+/// One payment attempt by a buyer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Charge {
-    /// The provider's id.
+    /// The provider's id of the charge.
     pub id: String,
-    /// The checkout that it is for.
+    /// The id of the checkout being paid.
     pub checkout: Option<String>,
-    /// The provider's id of the payment that it is a try of.
+    /// The provider's id of the payment that this attempt belongs to.
     pub payment: Option<String>,
-    /// How the buyer wanted to pay, in the provider's words, as in `card`.
+    /// The provider's name for the payment method, such as `card`.
     pub method: String,
     /// Whether the bank has accepted it.
     pub is_accepted: bool,
-    /// Why it has not.
+    /// The decline reason. Empty if the charge was accepted.
     pub reason: String,
-    /// When.
+    /// When the attempt was made.
     pub at: Time,
 }
 
 impl Charge {
-    /// Reads an event of Stripe's protocol. `None` if it is about something else.
+    /// Parses a Stripe `charge.succeeded` or `charge.failed` event. Returns `None` for any other event.
     #[must_use]
     pub fn read(event: &str, now: Time) -> Option<Self> {
-        // Most events are about something else.
+        // Fast path: most events are not about charges and need not be parsed.
         if !event.contains("\"charge.") {
             return None;
         }
@@ -54,16 +55,17 @@ impl Charge {
             method: inner("payment_method_details", "type").unwrap_or_else(|| "unknown".to_owned()),
             is_accepted,
             reason: reason.filter(|_| !is_accepted).unwrap_or_default(),
-            // The provider's time has whole seconds, which would put it before its cause.
+            // Prefer the arrival time. The provider truncates to whole seconds, which could sort the charge
+            // before the step that caused it.
             at: if now.since(created) < PROMPT { now } else { created },
         })
     }
 }
 
-/// Keeps the charge that an event reports, if it reports one.
+/// Stores the charge that an event reports, if any.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn keep(
     connection: &mut Connection,
     provider: &str,
@@ -88,10 +90,10 @@ pub fn keep(
     Ok(())
 }
 
-/// The tries to pay a checkout, the oldest first.
+/// A checkout's payment attempts, oldest first.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn of_checkout(connection: &mut Connection, checkout: &str) -> Result<Vec<Charge>, DatabaseError> {
     let rows = connection.query(
         "SELECT charge_id, checkout_id, payment_method, is_accepted, reason, happened_at, provider_payment FROM charge_attempt

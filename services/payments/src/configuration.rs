@@ -13,7 +13,7 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The shortest token or secret of a caller. It cannot be guessed.
+/// The minimum length of a caller's token, so that it cannot be guessed.
 const SHORTEST_TOKEN: usize = 32;
 
 /// The settings of the service.
@@ -30,16 +30,17 @@ pub struct Configuration {
     pub compare_at: Option<String>,
     /// When the provider's balance transactions are fetched and reconciled each day, in UTC.
     pub reconcile_at: Option<String>,
-    /// How buyers reach `listen`, as in `https://pay.example.com`.
+    /// The public URL of the `listen` address, such as `https://pay.example.com`.
     pub url: String,
-    /// A file, or `postgres://...`.
+    /// The path of a SQLite file, or a `postgres://...` URL.
     pub database: String,
     /// The file of secrets.
     pub secrets: PathBuf,
-    /// Minutes that a buyer may take.
+    /// How many minutes a buyer has to pay.
     #[serde(default = "default_minutes")]
     pub pay_within_minutes: u32,
-    /// Days after which personal data is erased from the provider's stored messages. Without it they stay whole.
+    /// Days after which personal data is erased from the provider's stored messages. If unset, nothing is
+    /// erased.
     pub erase_after_days: Option<NonZeroU32>,
     /// Callers who may read, cancel and refund the payments of all callers.
     #[serde(default)]
@@ -50,20 +51,20 @@ pub struct Configuration {
     pub wallet: WalletEntry,
     /// Certificate and key.
     pub tls: Option<TlsEntry>,
-    /// When money leaves. Without it none does.
+    /// The pay-out policy. If unset, pay-outs are disabled.
     pub pay_out: Option<PayOutEntry>,
     /// What a marketplace gets of each order.
     pub commission: Option<CommissionEntry>,
-    /// What accounts may receive before their owners are known.
+    /// Limits on what accounts may receive before their owners' identities are verified.
     pub verification: Option<VerificationEntry>,
-    /// How the exchange learns of identity checks.
+    /// How the results of identity checks are passed to the exchange.
     pub operator: Option<OperatorEntry>,
     /// Where shops receive webhooks.
     #[serde(default)]
     pub webhooks: Vec<ShopAddress>,
 }
 
-/// The console of the exchange, by which `lockstep payments verify` gives operators' commands.
+/// The exchange's console, which `lockstep payments verify` runs to issue operator commands.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OperatorEntry {
@@ -80,7 +81,8 @@ fn default_console() -> PathBuf {
     PathBuf::from("lockstep")
 }
 
-/// Stripe allows 25 requests a second for each endpoint, and as many in all for test keys.
+/// The default stays below Stripe's limit of 25 requests a second, which applies per endpoint, and in total
+/// for test keys.
 fn default_rate() -> NonZeroU32 {
     const { NonZeroU32::new(20).unwrap() }
 }
@@ -93,11 +95,11 @@ fn default_minutes() -> u32 {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProviderEntry {
-    /// Its name in the database, in webhook addresses and in the name of its clearing account.
+    /// The provider's name, used in the database, the webhook URL and the clearing account's name.
     pub name: String,
-    /// Its address.
+    /// The base URL of the provider's API.
     pub url: String,
-    /// Requests that this instance sends in a second, at the most.
+    /// The maximum number of requests per second that this instance sends to the provider.
     #[serde(default = "default_rate")]
     pub requests_per_second: NonZeroU32,
 }
@@ -118,19 +120,19 @@ pub struct TlsEntry {
     key: PathBuf,
 }
 
-/// What only this service may know.
+/// The contents of the secrets file.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Secrets {
     /// The provider's secret key.
     pub provider_key: String,
-    /// Secrets of its webhooks: two while one is exchanged.
+    /// The secrets that verify the provider's webhooks. There are two during a rotation.
     pub webhook_secrets: Vec<String>,
     /// The token of the API key for the wallet.
     pub wallet_token: String,
     /// Tokens of callers, by their names.
     pub callers: BTreeMap<String, String>,
-    /// Secrets that sign webhooks to shops, by callers: two while one is exchanged.
+    /// The secrets that sign webhooks to shops, by caller. A caller has two during a rotation.
     #[serde(default)]
     pub shop_webhook_secrets: BTreeMap<String, Vec<String>>,
     /// Who may log in to the pages for staff.
@@ -159,7 +161,7 @@ impl Configuration {
         if let Some(operator) = &mut settings.operator {
             operator.config = folder.join(&operator.config);
             operator.key = operator.key.take().map(|key| folder.join(key));
-            // A plain name is looked for on the PATH.
+            // Leave a bare command name as it is, so that it is resolved through `PATH`.
             if operator.command.components().count() > 1 {
                 operator.command = folder.join(&operator.command);
             }
@@ -206,18 +208,18 @@ impl Configuration {
         self.policies().map(|_| ())
     }
 
-    /// Pay-outs, commissions and identity checks.
+    /// Parses the policies for pay-outs, commissions and identity checks.
     ///
     /// # Errors
-    /// A value has another form. The message names it.
+    /// A value is invalid. The message names its key.
     pub fn policies(&self) -> anyhow::Result<Policies> {
         Policies::new(self.pay_out.as_ref(), self.commission.as_ref(), self.verification.as_ref())
     }
 
-    /// When payments and wallet are compared each day, in UTC.
+    /// The time of the daily comparison with the wallet, in UTC.
     ///
     /// # Errors
-    /// It is no time.
+    /// `compare_at` is not a valid time of day.
     pub fn comparison_time(&self) -> anyhow::Result<Option<jiff::civil::Time>> {
         time_of_day("compare_at", self.compare_at.as_deref())
     }
@@ -225,12 +227,12 @@ impl Configuration {
     /// When the provider's balance transactions are fetched each day, in UTC.
     ///
     /// # Errors
-    /// It is no time.
+    /// `reconcile_at` is not a valid time of day.
     pub fn reconciliation_time(&self) -> anyhow::Result<Option<jiff::civil::Time>> {
         time_of_day("reconcile_at", self.reconcile_at.as_deref())
     }
 
-    /// Where webhooks go, each with what signs them.
+    /// The shops' webhook endpoints, each with its signer.
     ///
     /// # Errors
     /// A shop is unknown or has no valid secret.
@@ -250,7 +252,7 @@ impl Configuration {
         self.webhooks.iter().map(signed).collect()
     }
 
-    /// How long a buyer may take.
+    /// How long a buyer has to pay.
     #[must_use]
     pub fn pay_within(&self) -> Duration {
         Duration::from_secs(u64::from(self.pay_within_minutes) * 60)
@@ -276,7 +278,7 @@ fn time_of_day(key: &str, text: Option<&str>) -> anyhow::Result<Option<jiff::civ
 impl Secrets {
     fn read(path: &Path) -> anyhow::Result<Self> {
         let text = secrets::read(path)?;
-        // The parser's own message would show the text.
+        // Discard the parser's error message, because it quotes the file and could leak a secret.
         let read: Self = toml::from_str(&text).map_err(|error| {
             let line = text[..error.span().map_or(0, |span| span.start).min(text.len())].matches('\n').count() + 1;
             anyhow::anyhow!(

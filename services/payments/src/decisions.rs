@@ -1,4 +1,5 @@
-//! What finance decides about disputes and debts, from a terminal or on the staff pages. The service carries it out.
+//! Records the finance team's decisions on disputes and debts, made on the command line or the staff pages.
+//! The executor makes the resulting transfers.
 
 use crate::bookings::Author;
 use crate::database::stories::{self, Fact};
@@ -13,9 +14,9 @@ use anyhow::{Context, bail, ensure};
 /// A decision about a dispute.
 #[derive(Clone, Debug)]
 pub(crate) enum DisputeDecision {
-    /// It is about this order.
+    /// Assign the dispute to the order with this id.
     Order(String),
-    /// The provider has returned so much in all.
+    /// Set the total amount that the provider has returned.
     Returned(String),
 }
 
@@ -80,7 +81,8 @@ pub(crate) fn dispute(
     record(connection, &story_of::<Dispute>(id), author, &what, now)
 }
 
-/// Stores a write-off, of the whole debt without an amount, and returns its amount with the currency.
+/// Requests a write-off of `amount`, or of the whole debt if none is given. Returns the formatted amount and
+/// currency.
 pub(crate) fn write_off(
     connection: &mut Connection,
     account: &str,

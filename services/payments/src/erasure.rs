@@ -4,12 +4,12 @@ use crate::database::{Connection, DatabaseError};
 use crate::time::Time;
 use serde_json::Value;
 
-/// The fields that stay: ids, amounts and states, which a replay and the staff pages need. Providers add fields at any time, so
-/// every other one may be personal.
+/// The JSON fields that survive erasure: the ids, amounts and states needed for replay and the staff pages.
+/// This is an allowlist because providers can add fields with personal data at any time.
 const KEPT: &str = "id object type created data account livemode mode status payment_status amount amount_total amount_reversed \
     currency fee net payment_intent charge destination balance_transactions reason failure_code failure_reason error code \
     client_reference_id metadata checkout_id session payment_order_id refund_key pay_out_id reversal_id lockstep_installation";
-/// Rows of each table in one transaction.
+/// The number of rows erased per table in one transaction.
 const BATCH: u32 = 200;
 
 fn strip(value: &mut Value) {
@@ -23,7 +23,8 @@ fn strip(value: &mut Value) {
     }
 }
 
-/// A stored message without personal data. A response keeps its status. Nothing else remains of what was cut off or is not JSON.
+/// Strips personal data from a stored message. A response keeps its HTTP status. A body that is truncated or
+/// not a JSON object becomes `null`.
 fn erased(content: &str) -> String {
     let has_status =
         content.split_once(' ').is_some_and(|(status, _)| status.len() == 3 && status.parse::<u16>().is_ok());
@@ -33,10 +34,10 @@ fn erased(content: &str) -> String {
     format!("{status}{value}")
 }
 
-/// Erases some of what was stored before a time. `false` if nothing was left.
+/// Erases personal data from one batch of messages older than `before`. Returns `false` if none were left.
 ///
 /// # Errors
-/// The database rejects it.
+/// A database operation failed.
 pub fn erase(connection: &mut Connection, before: Time) -> Result<bool, DatabaseError> {
     let mut has_erased = false;
     for (select, update) in [

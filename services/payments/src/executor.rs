@@ -1,7 +1,9 @@
-//! Carries out what pay-ins need next: stores the plan, asks the provider or the wallet, stores the answer.
+//! Drives checkouts, pay-outs, disputes and debts. Each step persists the planned action, calls the provider
+//! or the wallet, and persists the response, so the process can be killed at any point.
 //!
-//! Any number of instances work on one database. A lease keeps two of them from the same checkout; where it fails, the
-//! ids of the requests still make them count once.
+//! Any number of instances can share one database. A lease keeps two of them from working on the same item.
+//! Correctness does not depend on it: if a lease expires mid-step, the requests' derived ids still make them
+//! idempotent.
 
 mod catch_up;
 mod disputes;
@@ -48,19 +50,20 @@ pub const BANK: &str = "payments-bank";
 pub const CONVERSIONS: &str = "payments-fx";
 /// The account for what sellers owe after disputes.
 pub const DEBTS: &str = "payments-debts";
-/// Checkouts that are worked at at once.
+/// The maximum number of checkouts, pay-outs, disputes and debts processed concurrently.
 const CONCURRENCY: usize = 64;
-/// The pause between two looks for what is due.
+/// The interval for polling the database for due work.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// Whether a name is reserved for the service's own accounts, including the clearing accounts of all providers.
+/// Whether a name is reserved for the service's own accounts, including the clearing accounts of all
+/// providers.
 #[must_use]
 pub fn is_own_account(name: &str) -> bool {
     let name = name.trim();
     name.starts_with("clearing-") || [FEES, BANK, DEBTS, HELD, CONVERSIONS].contains(&name)
 }
 
-/// What the parts of the service share.
+/// The state shared by the API, the executor and the background tasks.
 #[derive(Debug)]
 pub struct App {
     /// The database.
@@ -69,35 +72,36 @@ pub struct App {
     pub provider: Box<dyn Provider>,
     /// The provider's name.
     pub provider_name: String,
-    /// The provider's address, without a slash at the end.
+    /// The provider's base URL, without a trailing slash.
     pub provider_url: String,
     /// The provider's secret key.
     pub provider_key: String,
-    /// Whether the provider answers.
+    /// Tracks outages of the provider.
     pub provider_availability: Availability,
     /// Keeps requests below the provider's rate limit.
     pub pacer: Pacer,
-    /// Whether the provider pays its whole balance to the operator's bank by itself, the sellers' money included.
+    /// Whether the provider automatically sweeps the whole balance, including the sellers' money, to the
+    /// operator's bank.
     pub provider_sweeps: AtomicBool,
-    /// Sellers whom the wallet has lately been able to credit.
+    /// A cache of the sellers that recently passed the check that the wallet can credit them.
     pub checked_sellers: CheckedSellers,
     /// The wallet.
     pub wallet: Box<dyn Wallet>,
-    /// Whether the wallet answers.
+    /// Tracks outages of the wallet.
     pub wallet_availability: Arc<Availability>,
-    /// How the provider is reached.
+    /// The HTTP client for outgoing requests.
     pub http: HttpClient,
-    /// The addresses for buyers.
+    /// Builds and verifies buyers' links.
     pub links: Links,
-    /// How far the provider's lists are read.
+    /// The progress of catching up on the provider's lists.
     pub catch_up: CatchUp,
-    /// Webhooks that were ignored for their `livemode`.
+    /// The number of webhooks ignored because their `livemode` did not match the API key.
     pub events_of_other_mode: AtomicU64,
-    /// How long a buyer may take.
+    /// How long a buyer has to pay.
     pub pay_within: Duration,
     /// Pay-outs, commissions and identity checks.
     pub policies: Policies,
-    /// The time.
+    /// The source of the current time.
     pub clock: TimeSource,
     /// Wakes the executor.
     pub wake: Notify,
@@ -110,7 +114,7 @@ impl App {
         self.clock.now()
     }
 
-    /// The account that shows what the provider owes.
+    /// The name of the clearing account. Its negative balance is what the provider owes us.
     #[must_use]
     pub fn clearing(&self) -> String {
         format!("clearing-{}", self.provider_name)
@@ -121,7 +125,7 @@ impl App {
     }
 }
 
-/// Works until the process is told to stop.
+/// Runs the executor loop until shutdown.
 pub async fn run(app: Arc<App>, shutdown: Shutdown) {
     tokio::spawn(catch_up::run(Arc::clone(&app)));
     let places = Arc::new(Semaphore::new(CONCURRENCY));
@@ -173,9 +177,9 @@ pub async fn run(app: Arc<App>, shutdown: Shutdown) {
     }
 }
 
-/// Lets payments go on at once if the provider or the wallet answers again.
+/// Cuts all backoff delays short if the provider or the wallet has recovered from an outage.
 async fn end_outages(app: &App) {
-    // Both, since each call forgets what it returns.
+    // Do not short-circuit: `take_recovery` clears its flag, and both flags must be cleared.
     let have_recovered =
         [&app.provider_availability, &*app.wallet_availability].map(Availability::take_recovery);
     if have_recovered == [false; 2] {

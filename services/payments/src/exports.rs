@@ -1,4 +1,5 @@
-//! CSV files that commands and staff pages share. Each is a function that returns its next part, so no file is ever in memory.
+//! CSV exports shared by the command line and the staff pages. Each export is a closure that returns its next
+//! chunk, so a whole file is never held in memory.
 
 use crate::bookings::{Booking, BookingStatus};
 use crate::database::mismatches::{self, StoredMismatch};
@@ -14,7 +15,7 @@ const PART_ROWS: u32 = 1000;
 /// The next part of a file; `None` after the last one.
 pub(crate) type Part = Result<Option<Vec<u8>>, DatabaseError>;
 
-/// A file of all records that `read` returns after the last record of the previous part.
+/// Builds a chunked CSV export. `read` fetches the records that follow the previous chunk's last record.
 fn file<T: Send + 'static>(
     columns: &'static [&'static str],
     mut read: impl FnMut(&mut Connection, Option<&T>) -> Result<Vec<T>, DatabaseError> + Send + 'static,
@@ -67,7 +68,8 @@ pub(crate) fn mismatches() -> impl FnMut(&mut Connection) -> Part + Send + 'stat
             Cell::amount(mismatch.in_ledger, mismatch.currency),
             Cell::amount(mismatch.in_file, mismatch.currency),
             Cell::text(&mismatch.statement),
-            // `reconcile --output csv` has this column too. The database does not keep it.
+            // The `line` column exists to match `reconcile --output csv`. It stays empty because the database
+            // does not store it.
             Cell::default(),
             Cell::text(&mismatch.id),
             Cell::text(&mismatch.explanation),

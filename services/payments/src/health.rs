@@ -1,4 +1,5 @@
-//! `/metrics`, and `/healthz`: whether the service can accept a payment, which needs only the database.
+//! The `/metrics` and `/healthz` endpoints. The service is healthy if it can accept a payment, which requires
+//! only the database.
 
 use crate::comparison;
 use crate::database::{Connection, DatabaseError, checkouts, reconciliations, statements};
@@ -14,13 +15,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// Shorter than the database's own limits, so that a probe gets an answer while the database hangs.
+/// The health probe's timeout. It is shorter than the database's own, so the probe responds even while the
+/// database hangs.
 const TIME_LIMIT: Duration = Duration::from_secs(2);
-/// A scrape gets its answer even while the database hangs.
+/// The timeout for the metrics queries, so that a scrape gets a response even while the database hangs.
 const METRICS_TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// Answers 200 if a writable transaction can be started and committed, by the path that requests take. Further lines say
-/// what catching up lacks: that is no reason to send requests to another instance.
+/// Responds 200 if a writable transaction commits through the same queue that requests use. An incomplete
+/// catch-up is reported only in the body, because it is no reason to route requests to another instance.
 async fn health(State(app): State<Arc<App>>) -> (StatusCode, String) {
     let probe =
         app.database.run(|connection| connection.query("SELECT MAX(version) FROM schema_version", &[]));
@@ -41,7 +43,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
     Router::new().route("/metrics", get(metrics)).route("/healthz", get(health)).with_state(app)
 }
 
-/// What alerts are made of, in Prometheus' text format.
+/// Renders the metrics in Prometheus' text format.
 async fn metrics(State(app): State<Arc<App>>) -> String {
     let now = app.now();
     let read = move |connection: &mut Connection| {

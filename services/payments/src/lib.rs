@@ -1,4 +1,5 @@
-//! Payments: money in and out through payment providers, and its reconciliation with their statements.
+//! The payment service: moves money in and out through payment providers, and reconciles it with their
+//! statements.
 //!
 //! ```text
 //!   shops, buyers ──▶ api ──▶ database ◀── executor ──▶ provider: the hosted page, refunds
@@ -7,34 +8,48 @@
 //!   files of providers and banks ──▶ statement ──▶ reconciliation ──▶ corrections, and questions for people
 //! ```
 //!
-//! - `pay_in`, `pay_out`, `dispute`: the states of payments, pay-outs and disputes; cores without I/O
-//! - `policies`, `verification`: who is paid out and when, commissions, identity checks
-//! - `provider`, `wallet`, `availability`: the protocols of the other side, and whether it answers
-//! - `executor`: carries out what these say, and stores each step before it is done
-//! - `reconciler`: reconciles files with the database, by the crate `statements`, and fetches the provider's balance transactions every night
+//! - `pay_in`, `pay_out`, `dispute`: state machines, without I/O, for payments, pay-outs and disputes
+//! - `policies`, `verification`: pay-out rules, commissions and identity checks
+//! - `provider`, `wallet`, `availability`: the protocols of the provider and the wallet, and outage detection
+//! - `executor`: performs the actions that the state machines plan, and persists each step before performing
+//!   it
+//! - `reconciler`: reconciles files with the database using the `statements` crate, and fetches the
+//!   provider's balance transactions every night
 //! - `database`: SQLite or PostgreSQL
-//! - `shop_webhooks`: what shops are told
-//! - `comparison`: the database against the wallet, every night
-//! - `bookings`, `account_statement`, `exports`, `spreadsheet`: what finance books by hand, a seller's statement, CSV files
-//! - `decisions`: what finance decides about disputes and debts
-//! - `charges`: each try of a buyer to pay
-//! - `links`, `erasure`: the buyers' privacy
-//! - `health`: metrics and the probe
-//! - `staff`: pages for the people who look after payments
-//! - `people`, `command`: what operators type
+//! - `shop_webhooks`: webhooks sent to shops
+//! - `comparison`: the nightly comparison of the database with the wallet
+//! - `bookings`, `account_statement`, `exports`, `spreadsheet`: manual bookings, sellers' statements and CSV
+//!   files
+//! - `decisions`: the finance team's decisions on disputes and debts
+//! - `charges`: buyers' payment attempts
+//! - `links`, `erasure`: protection of buyers' personal data
+//! - `health`: metrics and the readiness probe
+//! - `staff`: web pages for support, finance and operators
+//! - `people`, `command`: the command line
+//!
+//! # Terms
+//!
+//! - The *wallet* is the cluster's ledger, reached through a web node. It holds the sellers' balances.
+//! - A *session*, or *page*, is a checkout session: the provider's hosted payment page.
+//! - A *token* is the provider's id for a session, refund, pay-out or reversal.
+//! - A *stopped* payment is dead-lettered: it is no longer retried and needs an operator.
+//! - A *story* is the recorded history of a payment: its requests, responses, webhooks and operator actions.
 //!
 //! # Invariants
-//! - Each transfer, refund and page has an id that is computed from its cause, so a repeated request counts once.
-//! - No card number is stored or logged: a request that holds one is refused.
+//! - The id of each transfer, refund and checkout session is derived from what caused it, so retries are
+//!   idempotent.
+//! - No card number is stored or logged: a request that contains one is rejected.
 //!
 //! # Decisions
 //!
-//! - Payments have a database beside the log, since payment teams query it. The money is in the wallet; a transfer that the database
-//!   has lost is found again by its id, which is computed from its cause.
-//! - What a seller lacks after a dispute is a debt to an account of the service, not a balance below zero: the ledger lets an account
-//!   go below zero only if its owner may do so with any transfer.
-//! - A payment provider is a protocol without a network: it makes requests and reads answers. So the state of a payment is tested
-//!   against everything that can be lost or repeated, in milliseconds.
+//! - Payments are kept in a SQL database, separate from the cluster's log, because payment teams query it.
+//!   The money itself is in the wallet. If the database loses a transfer, the service finds it again in the
+//!   wallet by its derived id.
+//! - A seller's shortfall after a dispute is booked as a debt to an account of the service, not as a negative
+//!   balance. The ledger allows a negative balance only on accounts whose owner may overdraw them with any
+//!   transfer.
+//! - A provider implementation does no I/O: it builds requests and parses responses. Tests can therefore run
+//!   a payment against every lost or duplicated message in milliseconds.
 
 #![forbid(unsafe_code)]
 

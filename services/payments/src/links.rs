@@ -1,4 +1,5 @@
-//! The addresses to which buyers are sent. Shops number their checkouts, so an id alone must not lead to a buyer's data.
+//! The URLs that buyers are sent to. They carry a secret because shops use guessable checkout ids, and an id
+//! alone must not expose a buyer's data.
 
 use crate::pay_in::Checkout;
 use crate::staff::access::is_equal;
@@ -8,7 +9,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::hmac;
 use std::time::Duration;
 
-/// The query parameter.
+/// The name of the query parameter that carries a link's secret.
 pub const SECRET: &str = "secret";
 const SECRET_BYTES: usize = 18;
 /// How long after `pay_until` a buyer may still come back from the provider's page.
@@ -24,7 +25,7 @@ pub struct Links {
 }
 
 impl Links {
-    /// Links to the service at this address.
+    /// Creates links under the base URL `url`, signed with `key`.
     #[must_use]
     pub fn new(url: String, key: &str, since: Time) -> Self {
         Self { url, key: hmac::Key::new(hmac::HMAC_SHA256, key.as_bytes()), since }
@@ -36,11 +37,12 @@ impl Links {
         format!("{}/pay/{}?{SECRET}={}", self.url, checkout.id, self.secret(checkout))
     }
 
-    /// Where the provider sends the buyer afterwards, and where its back link leads.
+    /// The two return URLs for the provider's page: the one used after payment, and the back link.
     #[must_use]
     pub fn to_return(&self, checkout: &Checkout) -> [String; 2] {
         let plain = self.plain_return(&checkout.id);
-        // A request for a page that is repeated across an upgrade must stay the same.
+        // Older checkouts keep links without a secret, because a session request retried across an upgrade
+        // must not change.
         if checkout.created_at < self.since {
             return [plain.clone(), format!("{plain}?back")];
         }
@@ -48,7 +50,7 @@ impl Links {
         [link.clone(), format!("{link}&back")]
     }
 
-    /// The address for coming back, without a secret.
+    /// A checkout's return URL without the secret.
     #[must_use]
     pub fn plain_return(&self, checkout: &str) -> String {
         format!("{}/return/{checkout}", self.url)

@@ -1,4 +1,5 @@
-//! Commands for people who look after payments. They work on the database, so they need no running service.
+//! Operators' commands for inspecting and resuming payments. They work directly on the database, so the
+//! service need not be running.
 
 pub(crate) mod money_out;
 
@@ -32,7 +33,7 @@ pub(crate) fn now() -> Time {
     system_time().now()
 }
 
-/// What an id that a person has typed stands for.
+/// The object that an id on the command line refers to.
 #[derive(Debug, PartialEq, Eq)]
 enum Subject {
     Checkout(String),
@@ -40,7 +41,8 @@ enum Subject {
     MoneyOut(String),
 }
 
-/// Checkouts, orders and pay-outs have ids of their own. A prefix such as `order/` says which one is meant.
+/// Resolves an id from the command line. Checkouts, orders and pay-outs have separate id spaces, so an
+/// ambiguous id needs a prefix such as `order/`.
 fn find(connection: &mut Connection, typed: &str) -> anyhow::Result<Subject> {
     let (kind, id) = typed.split_once('/').map_or((None, typed), |(kind, id)| (Some(kind), id));
     let mut found = Vec::new();
@@ -83,7 +85,7 @@ pub(crate) fn list(config: &Path, only_stopped: bool, most: u32) -> anyhow::Resu
     Ok(ExitCode::SUCCESS)
 }
 
-/// Adds what was asked and answered.
+/// Appends the recorded history of `id` to `text`.
 fn write_story(connection: &mut Connection, id: &str, text: &mut String) -> anyhow::Result<()> {
     for (at, note) in stories::story(connection, id)? {
         let kind = name_of(&Fact::NAMES, note.fact.kind());
@@ -145,15 +147,15 @@ pub(crate) fn show(config: &Path, id: &str) -> anyhow::Result<ExitCode> {
 /// What an operator decides about a payment.
 #[derive(Clone, Debug)]
 pub(crate) struct Decision {
-    /// Who.
+    /// The operator's name.
     pub(crate) by: String,
-    /// It is given up, and does not go on.
+    /// Whether to abandon the payment instead of resuming it.
     pub(crate) gives_up: bool,
-    /// Why; empty without a reason.
+    /// The operator's reason, which may be empty.
     pub(crate) reason: String,
 }
 
-/// Lets a payment go on, or gives it up. The service takes it from there.
+/// Resumes or abandons a checkout. The executor performs the resulting steps.
 pub(crate) fn decide(
     connection: &mut Connection,
     id: &str,
@@ -164,7 +166,8 @@ pub(crate) fn decide(
     let before = checkouts::load(connection, id)?.context("it is gone")?;
     let mut checkout = before.clone();
     if decision.gives_up {
-        // The dispute is charged to the sellers who were about to be paid.
+        // Giving up would refund a buyer whose bank has already reclaimed the money. The dispute is charged
+        // to the sellers, so they must still be credited.
         anyhow::ensure!(
             before.is_decided() || !disputes::is_disputed(connection, id)?,
             "the buyer's bank has taken the money back, so it cannot be refunded: correct the seller's account and resend"
@@ -175,7 +178,7 @@ pub(crate) fn decide(
     }
     checkouts::store(connection, &before, &checkout, clearing, now)?;
     events::publish(connection, &before, &checkout, now)?;
-    // A process that was killed may still have the lease.
+    // Release the lease, which a killed process may still hold.
     checkouts::lease(connection, id, Time(0))?;
     let what = if decision.gives_up { "gives it up" } else { "resumes it" };
     let reason = if decision.reason.is_empty() { String::new() } else { format!(": {}", decision.reason) };
@@ -183,7 +186,8 @@ pub(crate) fn decide(
     Ok(())
 }
 
-/// The same from a terminal, for several payments, pay-outs and disputes. One that cannot go on does not hold up the others.
+/// Resumes or abandons several payments, pay-outs and disputes from the command line. A failure on one does
+/// not block the others.
 pub(crate) fn resume(
     config: &Path,
     ids: &[String],
@@ -205,7 +209,7 @@ pub(crate) fn resume(
     Ok(ExitCode::SUCCESS)
 }
 
-/// Returns the id of the checkout, pay-out or dispute that goes on.
+/// Applies the decision to one checkout, pay-out or dispute, and returns its resolved id.
 fn resume_one(
     connection: &mut Connection,
     id: &str,

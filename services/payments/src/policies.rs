@@ -1,4 +1,4 @@
-//! What `payments.toml` says about money beyond the payment itself: pay-outs, commissions, identity checks.
+//! The policies in `payments.toml` for pay-outs, commissions and identity checks.
 
 use crate::money::{Amount, Currency};
 use crate::pay_in::Commission;
@@ -7,21 +7,21 @@ use anyhow::Context;
 use serde::Deserialize;
 use std::time::Duration;
 
-/// The longest time that money from cards can be kept: chargebacks are possible for about as long.
+/// The upper bound for `pay_out.after`. Chargebacks are possible for about this long.
 const LONGEST: Duration = Duration::from_secs(180 * 24 * 3600);
 
-/// `[pay_out]`.
+/// The `[pay_out]` section, before validation.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PayOutEntry {
     after: String,
-    /// Callers who may ask for pay-outs. Without it: all.
+    /// The callers that may request pay-outs. If unset, all may.
     callers: Option<Vec<String>>,
-    /// What sellers may have at once of the money that buyers have paid within `after`. Without it: all.
+    /// How much of the sales within `after` a seller can use immediately. If unset, nothing is held back.
     held_above: Option<String>,
 }
 
-/// `[commission]`.
+/// The `[commission]` section, before validation.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CommissionEntry {
@@ -31,7 +31,7 @@ pub struct CommissionEntry {
     kept_after_dispute: bool,
 }
 
-/// `[verification]`.
+/// The `[verification]` section, before validation.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct VerificationEntry {
@@ -43,16 +43,16 @@ pub struct VerificationEntry {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Share(i64);
 
-/// Why a text is no share.
+/// The string is not a valid percentage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("it must be a share from 0% to 100% with up to 4 digits after the decimal point, such as \"2.5%\"")]
 pub struct ShareError;
 
 impl Share {
-    /// Reads a text such as `2.5%`.
+    /// Parses a percentage such as `2.5%`.
     ///
     /// # Errors
-    /// It has another form.
+    /// The string is malformed or outside 0% to 100%.
     pub fn parse(text: &str) -> Result<Self, ShareError> {
         let digits = text.trim().strip_suffix('%').ok_or(ShareError)?.trim_end();
         let is_plain = digits.bytes().next().is_some_and(|b| b.is_ascii_digit());
@@ -72,16 +72,17 @@ impl Share {
 /// What a marketplace gets of each order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommissionPolicy {
-    /// Its account.
+    /// The marketplace's wallet account.
     pub account: String,
-    /// Its share, where an order names no other one.
+    /// The default commission rate, which an order can override.
     pub share: Share,
-    /// In a dispute the sellers pay the marketplace's part too.
+    /// Whether the marketplace keeps its commission in a dispute, so that the sellers bear that part too.
     pub is_kept_after_dispute: bool,
 }
 
 impl CommissionPolicy {
-    /// The part of an order.
+    /// The commission on an order of `amount`, at the rate `share` or else the default rate. `None` if it
+    /// rounds to zero.
     #[must_use]
     pub fn of(&self, share: Option<Share>, amount: Amount, currency: Currency) -> Option<Commission> {
         let amount = share.unwrap_or(self.share).of(amount, currency);
@@ -89,38 +90,38 @@ impl CommissionPolicy {
     }
 }
 
-/// Who is paid out, and when.
+/// Who may request pay-outs, and when money becomes payable.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PayOutPolicy {
-    /// How long money from buyers stays in the wallet.
+    /// How long money from buyers must stay in the wallet before it can be paid out.
     pub after: Duration,
-    /// Callers who may ask for pay-outs. `None`: all.
+    /// The callers that may request pay-outs. `None` allows all.
     pub callers: Option<Vec<String>>,
-    /// What is held back. `None`: nothing.
+    /// The hold-back policy. `None` if sellers can use all their proceeds immediately.
     pub hold_back: Option<HoldBack>,
 }
 
-/// What sellers get later of the money from buyers.
+/// The policy that holds back a seller's recent proceeds above a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HoldBack {
-    /// What a seller may have at once, in each currency.
+    /// How much a seller can use immediately, per currency.
     pub above: Amount,
     /// How long the rest is held back.
     pub after: Duration,
 }
 
-/// All of it. What is `None` is not configured.
+/// The validated policies. A field is `None` if its section is not configured.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Policies {
-    /// Without it no money leaves.
+    /// The pay-out policy. `None` disables pay-outs.
     pub pay_out: Option<PayOutPolicy>,
-    /// Without it sellers get all of their orders.
+    /// The marketplace's commission. With `None`, sellers receive their orders' full amounts.
     pub commission: Option<CommissionPolicy>,
-    /// Without it every account may do everything.
+    /// The limits for accounts that are not fully verified. `None` disables identity checks.
     pub verification: Option<Limits>,
 }
 
-/// Reads a time such as `7d`, `12h` or `30m`.
+/// Parses a duration such as `7d`, `12h` or `30m`.
 fn duration(text: &str) -> anyhow::Result<Duration> {
     let text = text.trim();
     let (digits, unit) = text.split_at(text.len() - text.chars().next_back().map_or(0, char::len_utf8));
@@ -149,10 +150,10 @@ impl Policies {
         self.commission.as_ref().is_some_and(|policy| policy.is_kept_after_dispute)
     }
 
-    /// Reads the sections that are there.
+    /// Validates the configured sections.
     ///
     /// # Errors
-    /// A value has another form. The message names it.
+    /// A value is invalid. The message names its key.
     pub fn new(
         pay_out: Option<&PayOutEntry>,
         commission: Option<&CommissionEntry>,

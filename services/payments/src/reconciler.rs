@@ -1,4 +1,5 @@
-//! Reconciles with the service's database: files, and the balance transactions that the provider's API lists.
+//! Reconciles the service's database against statement files and the balance transactions from the provider's
+//! API.
 
 use crate::database::reconciliations::expected::{self, Subject};
 use crate::database::reconciliations::{self, Record, Run};
@@ -18,9 +19,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// Settled entries are loaded from so long before the oldest line: a dispute may come months after its payment.
+/// How far before the oldest statement line settled entries are still loaded. A dispute may come months after
+/// its payment.
 const LOOK_BACK: Duration = Duration::from_secs(200 * DAY.as_secs());
-/// The longest period that is fetched and reconciled at once. A first fetch of years keeps its progress.
+/// The longest period fetched and reconciled in one run. Each run commits, so an interrupted fetch of several
+/// years keeps its progress.
 const FETCH_PERIOD: Duration = Duration::from_secs(31 * DAY.as_secs());
 /// How often the service looks whether a reconciliation is due, and how long it waits after a failure.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -38,7 +41,7 @@ pub enum ReconcileError {
     /// The provider's response is malformed.
     #[error("the provider's balance transactions: {0}")]
     Listing(#[from] StatementError),
-    /// Its thread could not start, or has panicked.
+    /// The reconciliation thread could not start, or panicked.
     #[error("the reconciliation was interrupted")]
     Interrupted,
 }
@@ -56,7 +59,8 @@ pub fn settings(clearing: String, grace_days: i32) -> Settings {
     }
 }
 
-/// Makes the executor ask the provider about an entry that a file has, and that the ledger does not know as paid.
+/// Makes the executor query the provider about an entry that appears in a statement but is not paid according
+/// to the ledger.
 fn ask_provider(
     connection: &mut Connection,
     entry: &str,
@@ -75,11 +79,11 @@ fn ask_provider(
     }
 }
 
-/// Compares statements with the database, and stores what it finds: all of it, or nothing. `fetched` is the period for
+/// Compares statements with the database, and stores the results atomically. `fetched` is the period for
 /// which the statements are the provider's complete list.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn reconcile(
     connection: &mut Connection,
     files: &Files,
@@ -90,7 +94,8 @@ pub fn reconcile(
     let ask = &mut |connection: &mut Connection, entry: &str| {
         ask_provider(connection, entry, &settings.clearing, now)
     };
-    // Each repetition means that another reconciliation has succeeded.
+    // The commit is optimistic. The loop repeats only if another reconciliation committed first, so one of
+    // them always makes progress.
     loop {
         let mut run = Run::begin(connection, format!("{:032x}", run_id()), ask)?;
         let mut history = reconciliations::history(connection, files)?;
@@ -123,13 +128,13 @@ fn midnight_before(time: Time) -> Time {
     Time(time.0 - time.0.rem_euclid(DAY.as_secs().cast_signed() * 1000))
 }
 
-/// Fetches the balance transactions up to a time, and reconciles them, together with `files`. It continues where the
-/// last fetch ended, or begins with the first payment.
+/// Fetches the balance transactions up to `until`, and reconciles them together with `files`. It continues
+/// where the last fetch ended, or starts at the first payment.
 ///
-/// The work runs on a connection of its own to the database at `address`, so that no payment waits for it.
+/// The work uses a dedicated connection to the database at `address`, so that it does not block payments.
 ///
 /// # Errors
-/// The provider or the database fails. The periods before that one are stored.
+/// The provider or the database failed. Periods completed before the failure stay stored.
 pub async fn fetch(
     app: &App,
     address: &str,
@@ -138,7 +143,7 @@ pub async fn fetch(
     grace_days: i32,
 ) -> Result<Outcome, ReconcileError> {
     let start = |connection: &mut Connection| match reconciliations::fetched(connection)? {
-        // A transaction may appear in the list some time after its creation.
+        // Overlap the last fetch by a day, because a transaction may be listed some time after its creation.
         Some((period, _)) => Ok(Some(period.end.before(DAY).max(period.start))),
         None => reconciliations::first_payment(connection),
     };
@@ -197,8 +202,8 @@ async fn list(app: &App, period: Range<Time>) -> Result<Vec<Statement>, Reconcil
     Ok(listing.into_statements())
 }
 
-/// Completes reconciliations that were killed, and fetches the past days at `time` of each day or as soon as possible
-/// after it.
+/// The background task that completes interrupted reconciliations, and runs the daily fetch at `time` or as
+/// soon as possible afterwards.
 pub(crate) async fn run(app: Arc<App>, address: String, time: Option<jiff::civil::Time>) {
     loop {
         let result = run_if_due(&app, &address, time).await;

@@ -1,46 +1,50 @@
-//! Sends a request that moves money at the provider, at most once.
+//! Retry logic that lets a money-moving request take effect at the provider at most once.
 //!
-//! The provider repeats its first result under an idempotency key for a day, errors included. So a request that failed
-//! there can only succeed under a new key, and a new key is safe only once no earlier request can still take effect.
+//! The provider caches the first result under an idempotency key for a day, including errors. A request that
+//! failed there can therefore succeed only under a new key. Switching keys is safe only once no request under
+//! the old key can still take effect.
 
 use crate::time::Time;
 use std::time::Duration;
 
-/// A request that has had no effect after this time has none later.
+/// A request that has not taken effect this long after it was sent is assumed never to take effect.
 const LATEST_EFFECT: Duration = Duration::from_secs(3600);
 
-/// The attempts to send one request.
+/// The retry and idempotency state of one refund, pay-out or reversal.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sending {
-    /// The number of the idempotency key in use.
+    /// The counter from which the current idempotency key is derived.
     pub key: u32,
-    /// The provider has stored an error under this key.
+    /// Whether the provider has cached an error under the current key.
     pub is_key_spent: bool,
-    /// Requests under this key whose outcome is unknown.
+    /// The number of requests under the current key whose outcome is unknown.
     pub open_requests: u32,
-    /// When the last one was sent.
+    /// When the latest request was sent.
     pub sent_at: Option<Time>,
-    /// The provider was just asked for the request's result, and has none.
+    /// Whether a lookup has just confirmed that the provider has not executed the request. Each send needs a
+    /// fresh confirmation.
     pub is_absent: bool,
 }
 
-/// What comes next.
+/// The next step in sending a money-moving request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// An earlier request may take effect until then.
+    /// Wait until this time, because an earlier request may still take effect.
     Wait(Time),
     /// Ask the provider whether it has carried the request out.
     Find,
-    /// Send it under the key with this number.
+    /// Send the request under the idempotency key with this number.
     Send(u32),
     /// It is certain that the provider has done nothing, and will do nothing.
     End,
 }
 
 impl Sending {
-    /// The next step. `is_abandoned`: the request is not to be sent again.
+    /// Decides the next step. If `is_abandoned` is set, the request is not resent, and only its outcome is
+    /// established.
     pub(crate) fn next(&mut self, now: Time, is_abandoned: bool) -> Step {
-        // Also before the first attempt: the database may have been restored from a backup.
+        // Look the request up even before the first attempt. A database restore may have erased the record of
+        // an earlier send.
         if !std::mem::take(&mut self.is_absent) {
             return Step::Find;
         }
@@ -61,12 +65,13 @@ impl Sending {
         Step::Send(self.key)
     }
 
-    /// The provider says that the last request had no effect.
+    /// Records that the provider rejected the latest request, which therefore had no effect.
     pub(crate) fn refused(&mut self) {
         self.open_requests = self.open_requests.saturating_sub(1);
     }
 
-    /// The provider has stored an error under the key. `had_no_effect`: the error says so.
+    /// Records that the provider cached an error under the current key. `had_no_effect` says whether the
+    /// error proves that nothing was executed.
     pub(crate) fn spend_key(&mut self, had_no_effect: bool) {
         if !std::mem::replace(&mut self.is_key_spent, true) && had_no_effect {
             self.refused();
@@ -90,7 +95,7 @@ mod tests {
         assert_eq!(send(&mut sending, now), Step::Send(0));
         sending.spend_key(true);
         assert_eq!(send(&mut sending, now), Step::Send(1));
-        // No answer: the same key is safe at once.
+        // After a lost response, an immediate retry under the same key is safe.
         assert_eq!(send(&mut sending, now), Step::Send(1));
         sending.spend_key(true);
         sending.spend_key(true);

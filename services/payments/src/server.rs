@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::net::TcpListener;
 
-/// Listens at the address of a setting.
+/// Binds to `address`. `setting` names its configuration key for the error message.
 pub(crate) async fn listen(address: SocketAddr, setting: &str) -> anyhow::Result<TcpListener> {
     TcpListener::bind(address).await.with_context(|| format!("cannot listen at {address} ({setting})"))
 }
@@ -17,7 +17,7 @@ pub(crate) async fn listen(address: SocketAddr, setting: &str) -> anyhow::Result
 pub(crate) async fn serve(listener: TcpListener, router: Router, tls: Option<TlsIdentity>) {
     let limits = ServerLimits {
         max_connections: 4096,
-        // A shop or a proxy is one address.
+        // No limit per IP address, because all of a shop's or proxy's connections come from one address.
         max_per_address: usize::MAX,
         blocked: Vec::new(),
         proxies: Default::default(),

@@ -1,4 +1,4 @@
-//! The process: opens what the configuration names, and runs until it is told to stop.
+//! Starts the service from its configuration, and runs it until shutdown.
 
 use crate::availability::Availability;
 use crate::configuration::{Configuration, Secrets};
@@ -21,24 +21,24 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// How long answers are kept for repeated requests. Clients may count on 24 hours.
+/// How long responses are cached under their idempotency keys. Clients may rely on 24 hours.
 const KEEP_ANSWERS: Duration = Duration::from_secs(48 * 3600);
 /// How long events for shops are kept once they are delivered.
 const KEEP_EVENTS: Duration = Duration::from_secs(30 * 24 * 3600);
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// How often what is too old is looked for.
+/// How often expired data is deleted or erased.
 const CLEANING_INTERVAL: Duration = Duration::from_secs(600);
 const STOP_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a database may take to start, and the pause between two attempts.
+/// How many times to retry opening the database at startup, and the delay between attempts.
 const DATABASE_PATIENCE: u32 = 60;
 const DATABASE_PAUSE: Duration = Duration::from_secs(1);
-/// How often it is looked whether the time for the comparison has come.
+/// How often to check whether the daily comparison with the wallet is due.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Runs the service.
+/// Runs the service until shutdown.
 ///
 /// # Errors
-/// Something that it needs cannot be opened.
+/// A setting is invalid, or the database, a listener or a TLS file cannot be opened.
 pub fn run(
     settings: &Configuration,
     secrets: &Secrets,
@@ -57,7 +57,7 @@ pub fn run(
     let comparison_time = settings.comparison_time()?;
     let reconciliation_time = settings.reconciliation_time()?;
     let database = open_database(&settings.database, shutdown).with_context(|| {
-        // The address of a server holds a password.
+        // Keep a database URL out of the message, because it contains a password.
         if settings.database.contains("://") {
             "cannot open the database".to_owned()
         } else {
@@ -65,7 +65,8 @@ pub fn run(
         }
     })?;
     let (app, wallet) = connect(settings, secrets, database, clock)?;
-    // Their connections have runtimes of their own, so they must end after this one.
+    // Create the staff pages before the runtime, so that they are dropped after it. Their database
+    // connections have runtimes of their own.
     let pages = members.map(|members| {
         Pages::new(Arc::clone(&app), wallet.clone(), members, &settings.database, tls.is_some())
     });
@@ -97,7 +98,7 @@ pub fn run(
             tokio::spawn(erase_personal_data(Arc::clone(&app), DAY * days.get()));
         }
         let executor = executor::run(Arc::clone(&app), shutdown.clone());
-        // What is in progress goes on at the next start.
+        // Stop without draining. In-flight work resumes at the next start.
         let stop = async {
             while !shutdown.requested() {
                 tokio::time::sleep(STOP_INTERVAL).await;
@@ -108,7 +109,7 @@ pub fn run(
     })
 }
 
-/// The clients of the provider and the wallet. Nothing runs yet.
+/// Builds the shared state with its provider and wallet clients, without starting any task.
 pub(crate) fn connect(
     settings: &Configuration,
     secrets: &Secrets,
@@ -155,7 +156,7 @@ pub(crate) fn connect(
     Ok((app, wallet))
 }
 
-/// Opens the database. One that is just starting is waited for.
+/// Opens the database, retrying transient errors in case it is still starting.
 fn open_database(address: &str, shutdown: &Shutdown) -> Result<Database, DatabaseError> {
     for _ in 0..DATABASE_PATIENCE {
         match Database::open(address) {
@@ -169,7 +170,7 @@ fn open_database(address: &str, shutdown: &Shutdown) -> Result<Database, Databas
     Database::open(address)
 }
 
-/// Compares payments and wallet at a time of each day, or as soon as possible behind it.
+/// Compares the database with the wallet each day at `time`, or as soon as possible afterwards.
 async fn compare_daily(app: Arc<App>, wallet: HttpWallet, time: jiff::civil::Time) {
     loop {
         tokio::time::sleep(COMPARISON_INTERVAL).await;

@@ -1,29 +1,32 @@
-//! CSV that spreadsheets show as it was written: no text becomes a formula, and no id a number.
+//! Writes CSV that is safe to open in a spreadsheet: text is never evaluated as a formula, and ids are never
+//! converted to numbers.
 
 use crate::money::{Amount, Currency};
 use crate::reconciliation::report;
 
-/// With this mark spreadsheets read a file as UTF-8.
+/// Makes spreadsheets read a file as UTF-8.
 pub(crate) const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// A cell that is safe to write.
+/// A CSV cell that has been escaped for spreadsheets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Cell(String);
 
 impl Cell {
-    /// Any text, also one that a user wrote.
+    /// A text cell, escaped against formula injection, so untrusted input is safe.
     pub(crate) fn text(text: impl AsRef<str>) -> Self {
         Self(report::as_text(text.as_ref()))
     }
 
-    /// An id. One whose digits a spreadsheet would round or shorten is marked as text.
+    /// An id cell. An id that looks numeric is marked as text, so that a spreadsheet does not round it or
+    /// drop leading zeros.
     pub(crate) fn id(id: impl AsRef<str>) -> Self {
         let id = id.as_ref();
         let is_number = id.bytes().all(|b| b.is_ascii_digit() || matches!(b, b'e' | b'E' | b'.'));
         if is_number && !id.is_empty() { Self(format!("'{id}")) } else { Self::text(id) }
     }
 
-    /// An amount, which stays a number when it is negative. Empty for `None`.
+    /// An amount cell, or an empty cell for `None`. A leading minus is not escaped, so negative amounts stay
+    /// numeric.
     pub(crate) fn amount(amount: impl Into<Option<Amount>>, currency: Currency) -> Self {
         Self(amount.into().map_or(String::new(), |amount| amount.to_text(currency)))
     }

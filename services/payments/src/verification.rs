@@ -1,4 +1,4 @@
-//! Identity checks: what an account may do at its level.
+//! Identity checks (KYC): what an account may do at each verification level.
 //!
 //! | level | receives payments | pays and trades | is paid out |
 //! |---|---|---|---|
@@ -7,13 +7,13 @@
 //! | `full` | yes | yes | yes |
 //! | `rejected` | no | no | no |
 //!
-//! The service refuses payments and pay-outs. That an account pays and trades is refused by the exchange, which learns
-//! the level by an operator's command in its log.
+//! This service enforces the rules on incoming payments and pay-outs. The exchange enforces those on paying
+//! and trading, and learns the level from an operator command in its log.
 
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 
-/// How far an account's owner is known.
+/// How thoroughly an account owner's identity has been verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
     /// The check has failed.
@@ -35,13 +35,13 @@ impl Level {
         (Self::Rejected, "rejected"),
     ];
 
-    /// Its name.
+    /// The level's name in the database and the API.
     #[must_use]
     pub fn name(self) -> &'static str {
         Self::NAMES.iter().find(|(level, _)| *level == self).map_or("", |(_, name)| name)
     }
 
-    /// The status of the account at the exchange, as operators type it.
+    /// The exchange account status that corresponds to this level, as a console argument.
     #[must_use]
     pub fn account_status(self) -> &'static str {
         match self {
@@ -51,7 +51,7 @@ impl Level {
         }
     }
 
-    /// The state of a participant whose accounts have this level, as operators type it.
+    /// The exchange participant state that corresponds to this level, as a console argument.
     #[must_use]
     pub fn participant_state(self) -> &'static str {
         match self {
@@ -62,30 +62,30 @@ impl Level {
     }
 }
 
-/// The state of an account's check, and who has decided it.
+/// The result of an account's identity check, with its audit details.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Check {
     /// The level.
     pub level: Level,
-    /// Since when.
+    /// When the level was set.
     pub changed_at: Time,
-    /// Who has decided it.
+    /// Who set the level.
     pub changed_by: String,
-    /// Why.
+    /// The reason given for the change.
     pub reason: String,
 }
 
-/// What accounts may receive from buyers in all, in each currency, before their owners are known.
+/// Lifetime limits, per currency, on what an account may receive from buyers before it is fully verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Without a check.
+    /// The limit at the level `unverified`.
     pub unverified: Amount,
-    /// At the level `basic`.
+    /// The limit at the level `basic`.
     pub basic: Amount,
 }
 
 impl Limits {
-    /// The limit of a level. `None`: there is none.
+    /// The limit at `level`, or `None` if it is unlimited.
     #[must_use]
     pub fn of(&self, level: Level) -> Option<Amount> {
         match level {
@@ -96,7 +96,7 @@ impl Limits {
         }
     }
 
-    /// Why an account cannot receive this much more.
+    /// Returns the reason for rejection if `more`, added to `received`, would exceed the account's limit.
     #[must_use]
     pub fn refusal(
         &self,

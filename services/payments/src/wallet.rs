@@ -1,4 +1,7 @@
-//! The wallet: accounts and transfers on the log, over HTTP.
+//! The client for the wallet: the cluster's accounts and transfers, reached through a web node's HTTP API.
+//!
+//! The wallet deduplicates transfers by transaction id. [`WalletAnswer`] therefore separates final rejections
+//! from unknown outcomes, which are safe to retry under the same id.
 
 use crate::availability::Availability;
 use crate::money::{Amount, Currency};
@@ -11,14 +14,14 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Money that goes from one account to another, once.
+/// An idempotent transfer between two accounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transfer {
-    /// Its id. The wallet executes it once.
+    /// The idempotency key. The wallet executes each id at most once.
     pub transaction_id: String,
-    /// The account that pays.
+    /// The debit account.
     pub from: String,
-    /// The account that receives.
+    /// The credit account.
     pub to: String,
     /// The amount.
     pub amount: Amount,
@@ -26,35 +29,36 @@ pub struct Transfer {
     pub currency: Currency,
 }
 
-/// What the wallet says.
+/// The outcome of a request to the wallet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WalletAnswer {
-    /// It is done, now or before.
+    /// The request was executed, by this attempt or an earlier one.
     Done,
-    /// It is refused for good: this id is used up.
+    /// The request was rejected permanently. Treat its id as consumed.
     Refused(String),
-    /// There is no answer, or one that says to try again. The same id is sent again.
+    /// The request got no response, or a retryable error. Retry it with the same id.
     Unanswered {
-        /// What is known.
+        /// A description of the failure.
         reason: String,
-        /// How long to wait at least.
+        /// The minimum delay before a retry.
         wait: Option<Duration>,
     },
 }
 
-/// Money that moves between several accounts at once, or not at all.
+/// An atomic transfer between several accounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LegsTransfer {
-    /// Its id. The wallet executes it once.
+    /// The idempotency key. The wallet executes each id at most once.
     pub transaction_id: String,
-    /// What each account receives; below zero: what it pays. The amounts add up to zero.
+    /// The signed amount per account: positive for a credit, negative for a debit. The amounts add up to
+    /// zero.
     pub legs: Vec<(String, Amount)>,
     /// The currency.
     pub currency: Currency,
 }
 
 impl LegsTransfer {
-    /// A transfer between these accounts, without those whose part is zero.
+    /// Creates a transfer from `legs`, dropping those with a zero amount.
     #[must_use]
     pub fn new(transaction_id: String, legs: Vec<(String, Amount)>, currency: Currency) -> Self {
         Self {
@@ -65,14 +69,14 @@ impl LegsTransfer {
     }
 }
 
-/// What became of withheld money.
+/// The state of a hold in the wallet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HoldState {
-    /// It is withheld.
+    /// The money is reserved.
     Held,
-    /// It was transferred.
+    /// The hold was posted, which transferred the money.
     Posted,
-    /// It was released.
+    /// The hold was voided or has expired.
     Released,
 }
 
@@ -82,10 +86,10 @@ impl HoldState {
         [(Self::Held, "HELD"), (Self::Posted, "POSTED"), (Self::Released, "RELEASED")];
 }
 
-/// A request that the wallet knows.
+/// The wallet's record of a transfer or hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownTransfer {
-    /// What became of it. `None` if it was refused.
+    /// The current state, or `None` if the request was rejected. A completed plain transfer is `Posted`.
     pub state: Option<HoldState>,
     /// What each account has received or paid.
     pub legs: Vec<(String, Amount)>,
@@ -93,16 +97,16 @@ pub struct KnownTransfer {
     pub at: Time,
 }
 
-/// Why the wallet did not say what it knows: there is no answer, or one that says to try again.
+/// A wallet request got no response, or a retryable error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoAnswer {
-    /// What is known.
+    /// A description of the failure.
     pub reason: String,
-    /// How long to wait at least.
+    /// The minimum delay before a retry.
     pub wait: Option<Duration>,
 }
 
-/// What payments need of a wallet.
+/// The wallet operations that the payment service uses.
 pub trait Wallet: Send + Sync + Debug {
     /// Opens an account, if there is none with this name.
     fn open_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, WalletAnswer>;
@@ -110,28 +114,29 @@ pub trait Wallet: Send + Sync + Debug {
     /// Transfers money.
     fn transfer<'a>(&'a self, transfer: &'a Transfer) -> BoxFuture<'a, WalletAnswer>;
 
-    /// Transfers money between several accounts at once.
+    /// Transfers money between several accounts atomically.
     fn transfer_legs<'a>(&'a self, transfer: &'a LegsTransfer) -> BoxFuture<'a, WalletAnswer>;
 
     /// Transfers the amount, or what is available if that is less. [`Wallet::find`] says how much it was.
     fn transfer_available<'a>(&'a self, transfer: &'a Transfer) -> BoxFuture<'a, WalletAnswer>;
 
-    /// Withholds money for a transfer, until the hold is posted or voided, or its timeout is over.
+    /// Reserves money for a transfer until the hold is posted, is voided, or times out.
     fn hold<'a>(&'a self, transfer: &'a Transfer, timeout: Option<Duration>) -> BoxFuture<'a, WalletAnswer>;
 
     /// Ends a hold: [`HoldState::Posted`] transfers the money, [`HoldState::Released`] releases it.
     fn end_hold<'a>(&'a self, transaction_id: &'a str, end: HoldState) -> BoxFuture<'a, WalletAnswer>;
 
-    /// What became of a request. `None` if the wallet does not know it.
+    /// Looks up a transfer or hold by its id. Returns `None` if the wallet has no record of it.
     fn find<'a>(&'a self, transaction_id: &'a str) -> BoxFuture<'a, Result<Option<KnownTransfer>, NoAnswer>>;
 
-    /// Whether the account belongs to this service's key.
+    /// Whether the account belongs to this service's API key.
     fn has_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, Result<bool, NoAnswer>>;
 
-    /// The number of an account that may not go below zero. `None` if it may, or is not known.
+    /// Returns the account's number if it is not allowed an overdraft. Returns `None` if it is allowed one,
+    /// or is unknown.
     fn lacks_overdraft<'a>(&'a self, account: &'a str) -> BoxFuture<'a, Result<Option<u64>, NoAnswer>>;
 
-    /// What an account can spend. `None` if it is no account of this service.
+    /// An account's available balance. `None` if the wallet does not show the account to this service.
     fn available<'a>(
         &'a self,
         account: &'a str,
@@ -139,7 +144,7 @@ pub trait Wallet: Send + Sync + Debug {
     ) -> BoxFuture<'a, Result<Option<Amount>, NoAnswer>>;
 }
 
-/// The wallet of a cluster's web node.
+/// A [`Wallet`] that calls a web node's HTTP API.
 #[derive(Clone)]
 pub struct HttpWallet {
     http: HttpClient,
@@ -155,22 +160,22 @@ impl Debug for HttpWallet {
 }
 
 impl HttpWallet {
-    /// The wallet at an address without a slash at the end, for the API key with this token.
+    /// Creates a client for the base URL `url` (without a trailing slash) that authenticates with `token`.
     #[must_use]
     pub fn new(http: HttpClient, url: String, token: String) -> Self {
         Self { http, url, token, availability: Arc::default() }
     }
 
-    /// Whether it answers.
+    /// The outage tracker, which every request of this client updates.
     #[must_use]
     pub fn availability(&self) -> Arc<Availability> {
         Arc::clone(&self.availability)
     }
 
-    /// Reads something from the wallet.
+    /// Fetches the JSON at `path` from the wallet.
     ///
     /// # Errors
-    /// There is no answer, or a refusal.
+    /// There is no response, its status is not 200, or its body is not JSON.
     pub async fn get(&self, path: &str) -> Result<Value, String> {
         let response = self.send("GET", path, String::new()).await?;
         let body = String::from_utf8_lossy(&response.body);
@@ -190,7 +195,7 @@ impl HttpWallet {
         answer
     }
 
-    /// What is at an address; `None` if the wallet says that it does not know it.
+    /// Fetches a transfer or account. Returns `None` only if the wallet explicitly reports it as unknown.
     async fn look_up(&self, path: &str) -> Result<Option<Value>, NoAnswer> {
         let response =
             self.send("GET", path, String::new()).await.map_err(|reason| NoAnswer { reason, wait: None })?;
@@ -203,10 +208,10 @@ impl HttpWallet {
         }
     }
 
-    /// An account of this service's key, as the wallet shows it.
+    /// Fetches the JSON of an account that belongs to this service's API key.
     ///
     /// # Errors
-    /// There is no answer.
+    /// The wallet gave no usable response.
     pub async fn account(&self, name: &str) -> Result<Option<Value>, NoAnswer> {
         self.look_up(&format!("/v1/wallet/accounts/{}", encoded(name))).await
     }
@@ -221,18 +226,19 @@ impl HttpWallet {
         let reason = format!("{} {} {}", response.status, text("code"), text("detail"));
         match response.status {
             200..=299 => WalletAnswer::Done,
-            // With this id a request is on its way.
+            // Another request with this id is still in flight.
             409 if text("code") != "accountExists" => WalletAnswer::Unanswered { reason, wait: None },
             400 | 403 | 409 | 422 if !text("code").is_empty() => WalletAnswer::Refused(reason),
-            // A wrong address or token, an overloaded or unreachable exchange: nothing about this transfer.
+            // A wrong URL or token, or an overloaded or unreachable exchange, says nothing about this
+            // transfer. Retry it.
             _ => WalletAnswer::Unanswered { reason, wait: response.retry_after },
         }
     }
 }
 
-/// A name in an address.
+/// Percent-encodes a name for use in a URL path.
 fn encoded(name: &str) -> String {
-    // Blanks are %20 in a path, and not the plus of a form.
+    // Form encoding writes a space as `+`, but a path needs `%20`.
     form_urlencoded::byte_serialize(name.as_bytes()).collect::<String>().replace('+', "%20")
 }
 

@@ -1,12 +1,14 @@
 //! The statement of an account: what payments have moved in a period, from the seller's point of view.
 //!
-//! This is a core without I/O; `database::account_statements` reads the ledger. An entry between two other accounts that was
-//! made on the seller's behalf is shown as passing through the seller's account. So a sale appears with its full amount, followed
-//! by the commission and by what is held back, although the wallet only ever credited the rest.
+//! This is a core without I/O; `database::account_statements` reads the ledger. An entry between two other
+//! accounts that was made on the seller's behalf is shown as passing through the seller's account. So a sale
+//! appears with its full amount, followed by the commission and by what is held back, although the wallet
+//! only ever credited the rest.
 //!
 //! # Invariants
 //! - The opening balance and the lines add up to the closing balance.
-//! - Every confirmed entry of the account has a line. An entry of an unknown kind is named by the first part of its id.
+//! - Every confirmed entry of the account has a line. An entry of an unknown kind is named by the first part
+//!   of its id.
 
 pub mod output;
 
@@ -23,13 +25,13 @@ const DAY: Duration = Duration::from_secs(24 * 3600);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {problem}")]
 pub struct InvalidField {
-    /// Its name.
+    /// The parameter's name.
     pub field: &'static str,
     /// What is wrong, and the remedy.
     pub problem: String,
 }
 
-/// Which statement is wanted.
+/// The account, currency and period of a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
     /// The account.
@@ -50,11 +52,11 @@ fn midnight(field: &'static str, day: &str) -> Result<Time, InvalidField> {
 }
 
 impl Request {
-    /// The statement from one day up to and including another. An empty `until` is today, an empty `from` the first day of the
-    /// month of `until`.
+    /// Creates a request for the days `from` to `until`, inclusive. An empty `until` means today, and an
+    /// empty `from` means the first day of `until`'s month.
     ///
     /// # Errors
-    /// A day cannot be read, or the period is empty.
+    /// A date is invalid, or `from` is after `until`.
     pub fn new(
         account: &str,
         currency: Currency,
@@ -82,7 +84,7 @@ impl Request {
 /// A confirmed entry of the ledger that involves the account or was made on its behalf.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Entry {
-    /// `KIND/REFERENCE...`; only a UUID for the corrections of reconciliations.
+    /// The entry id: `KIND/REFERENCE...`, or a bare UUID for a reconciliation's correction.
     pub id: String,
     /// The account that pays.
     pub debit: String,
@@ -94,23 +96,26 @@ pub struct Entry {
     pub at: Time,
     /// The checkout.
     pub checkout: Option<String>,
-    /// Why.
+    /// The reason for the transfer.
     pub reason: String,
-    /// The wallet's id.
+    /// The transfer's id in the wallet.
     pub transaction_id: String,
 }
 
-/// Whether ledger entries of this kind belong to a refund, as `refund`, `refunded-held` and `returned-commission` do.
+/// Whether ledger entries of this kind belong to a refund, as `refund`, `refunded-held` and
+/// `returned-commission` do.
 #[must_use]
 pub fn is_of_refund(kind: &str) -> bool {
     kind.contains("refund") || kind.ends_with("-held") || kind.ends_with("-commission")
 }
 
-/// The kind of a ledger entry, and the id by which people know its order, refund, dispute, pay-out or booking.
+/// Splits a ledger entry's id into its kind and the user-facing id of its order, refund, dispute, pay-out or
+/// booking.
 #[must_use]
 pub fn subject_of(entry_id: &str) -> (&str, &str) {
     let Some((kind, rest)) = entry_id.split_once('/') else { return ("correction", entry_id) };
-    // A refund's id is unique only within the checkout that precedes it.
+    // Refund entries have the form `KIND/CHECKOUT/REFUND`, because refund ids are unique only within a
+    // checkout. Skip the checkout.
     let position = usize::from(is_of_refund(kind));
     (kind, rest.split('/').nth(position).unwrap_or(rest))
 }
@@ -127,7 +132,7 @@ impl Side<'_> {
         self.other.starts_with("clearing-")
     }
 
-    /// The kind of its line, in an entry of this kind.
+    /// The kind of statement line for this side, given the ledger entry's kind.
     fn kind(&self, entry: &str) -> String {
         let is_gross = self.is_on_behalf && self.is_with_provider();
         let kind = match (entry, self.other) {
@@ -157,24 +162,25 @@ impl Entry {
         others.map(|(other, amount)| Side { other, amount, is_on_behalf }).collect()
     }
 
-    /// Entries with the same key are one event for the seller.
+    /// The grouping key. Entries with the same key appear as one event on the statement.
     fn event(&self) -> (&str, bool) {
         match subject_of(&self.id) {
-            // Taking the money and booking the fee are two transfers.
+            // Group by dispute id, because the debit and the fee are two transfers but one event for the
+            // seller.
             ("dispute", id) if !self.id.contains("/give-back") => (id, false),
             (kind, _) => (&self.transaction_id, kind == "dispute"),
         }
     }
 }
 
-/// Where an account stands.
+/// An account's three running balances on a statement.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Balances {
     /// What payments have put into the account, less what they have taken.
     pub balance: Amount,
-    /// What is held back for it.
+    /// The amount held back for the account.
     pub held: Amount,
-    /// What it owes.
+    /// The amount that the account owes.
     pub debt: Amount,
 }
 
@@ -191,10 +197,10 @@ impl Balances {
     }
 }
 
-/// The sums of many entries.
+/// The totals of a set of ledger entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
-    /// The balances after them.
+    /// The balances after applying the entries.
     pub balances: Balances,
     /// The sum of each kind of line.
     pub by_kind: BTreeMap<String, Amount>,
@@ -220,13 +226,14 @@ impl Totals {
 pub struct Line {
     /// When the wallet confirmed it.
     pub at: Time,
-    /// `sale`, `commission`, `held`, `released`, `refund`, `dispute`, `fee`, `debt`, `debt_repayment`, `pay_out`, `manual_booking`...
+    /// `sale`, `commission`, `held`, `released`, `refund`, `dispute`, `fee`, `debt`, `debt_repayment`,
+    /// `pay_out`, `manual_booking`...
     pub kind: String,
     /// The id of the order, refund, dispute, pay-out or booking.
     pub reference: String,
     /// The checkout.
     pub checkout: Option<String>,
-    /// Why. It may be empty where the kind says it all.
+    /// The reason for the line. May be empty if `kind` is self-explanatory.
     pub description: String,
     /// What the account has received; negative if it has paid.
     pub amount: Amount,
@@ -251,7 +258,8 @@ pub fn lines(account: &str, opening: Balances, mut entries: Vec<Entry>) -> Vec<L
     lines
 }
 
-/// One line of each kind, with what it changes. The sale, refund or dispute itself comes first.
+/// Merges one event's entries into one line per kind, each with its effect on the balances. The sale, refund
+/// or dispute itself comes first.
 fn lines_of_event(account: &str, entries: &[Entry]) -> Vec<(Line, Balances)> {
     let mut lines = BTreeMap::<(bool, bool, String), (Line, Balances)>::new();
     for entry in entries {
@@ -273,7 +281,8 @@ fn lines_of_event(account: &str, entries: &[Entry]) -> Vec<(Line, Balances)> {
                 (line, Balances::default())
             });
             change.add(Balances::of(&side));
-            // The reason of a commission describes the commission, and not the part of the sale that pays it.
+            // A commission entry also contributes to the gross sale line, but its reason describes only the
+            // commission line.
             if !(side.is_on_behalf && side.is_with_provider()) {
                 line.description.clone_from(&entry.reason);
             }

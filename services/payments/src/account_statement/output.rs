@@ -1,4 +1,5 @@
-//! A statement as text, CSV and JSON. Text and CSV are written in parts, so that a long statement is never in memory.
+//! A statement as text, CSV and JSON. Text and CSV are written in parts, so that a long statement is never in
+//! memory.
 
 use super::{Balances, Line, Request, Totals};
 use crate::api::responses;
@@ -30,7 +31,7 @@ pub enum Format {
 }
 
 impl Format {
-    /// What precedes the lines.
+    /// Renders the header and the opening balances.
     #[must_use]
     pub fn opening(self, request: &Request, balances: Balances) -> Vec<u8> {
         let [first, last] = request.days();
@@ -43,7 +44,7 @@ impl Format {
         [head, self.balances("opening", request.start, balances, request.currency)].concat()
     }
 
-    /// What follows the lines.
+    /// Renders the closing balances.
     #[must_use]
     pub fn closing(self, request: &Request, balances: Balances) -> Vec<u8> {
         self.balances("closing", Time(request.end.0 - 1), balances, request.currency)
@@ -62,7 +63,7 @@ impl Format {
         spreadsheet::rows([row])
     }
 
-    /// Some lines.
+    /// Renders a batch of statement lines.
     #[must_use]
     pub fn lines(self, lines: &[Line], currency: Currency) -> Vec<u8> {
         match self {
@@ -97,11 +98,11 @@ fn csv_line(line: &Line, currency: Currency) -> Vec<Cell> {
 /// One page of a statement, with the sums of the whole period.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page {
-    /// Which statement it is.
+    /// The statement's account, currency and period.
     pub request: Request,
     /// The balances at the start of the period.
     pub opening: Balances,
-    /// The balances at its end, and the sums of its lines.
+    /// The balances at the end of the period, and the totals of all its lines.
     pub closing: Totals,
     /// The lines of this page.
     pub lines: Vec<Line>,
@@ -110,7 +111,7 @@ pub struct Page {
 }
 
 impl Page {
-    /// The page for programs.
+    /// The page as the API's JSON response.
     #[must_use]
     pub fn to_json(&self) -> serde_json::Value {
         responses::json(responses::Statement::new(self.clone()))

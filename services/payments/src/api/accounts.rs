@@ -1,4 +1,4 @@
-//! Sellers' accounts: what they may do, and their connected accounts at the provider.
+//! Endpoints for sellers' accounts: status, statements, and onboarding at the provider.
 
 use super::problem::Problem;
 use super::requests::{self, NewOnboardingLink, ServiceAgreement};
@@ -25,7 +25,7 @@ pub(super) fn routes() -> Router<Api> {
         .route("/v1/accounts/{account}/onboarding", post(onboard))
 }
 
-/// The error for an answer of the provider that is not the expected one.
+/// Converts an unexpected provider response into an API error.
 fn problem_of(answer: AccountAnswer) -> Problem {
     match answer {
         AccountAnswer::Refused(reason) => Problem::new(
@@ -44,7 +44,8 @@ fn problem_of(answer: AccountAnswer) -> Problem {
     }
 }
 
-/// Whether a seller needs a new connected account: it has none, the provider has deleted it, or it is to be replaced.
+/// Whether a seller needs a new connected account: it has none, the provider has deleted it, or it is to be
+/// replaced.
 async fn needs_account(
     app: &App,
     caller: &Caller,
@@ -112,7 +113,7 @@ async fn create_account(app: &App, account: &str, wanted: &NewOnboardingLink) ->
     }
 }
 
-/// Makes a link to the provider's form for a seller, and first its connected account if it needs one.
+/// Creates an onboarding link for a seller, first creating the connected account if needed.
 async fn onboard(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -127,7 +128,7 @@ async fn onboard(
     }
     let assign = move |connection: &mut Connection| {
         connected_accounts::assign(connection, &account, &caller.name)?;
-        // A concurrent request may have stored another one first.
+        // Read the id back, because a concurrent request may have stored a different connected account first.
         connected_accounts::token_of(connection, &account)
     };
     let token = app.database.run(assign).await?;
@@ -147,7 +148,7 @@ async fn onboard(
     }
 }
 
-/// What an account may do, and what it owes.
+/// Returns an account's verification level, debts and connected account.
 async fn show_account(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -167,7 +168,8 @@ async fn show_account(
         Some(token) => match ask_about_account(&api.app, AccountAction::Ask(&token)).await {
             AccountAnswer::Account(connected) => Some(ConnectedAccount::new(&connected)),
             AccountAnswer::Gone => None,
-            // The rest of the answer does not depend on the provider.
+            // If the provider is unavailable, return only the id. The rest of the response does not depend on
+            // it.
             _ => Some(ConnectedAccount::without_state(token)),
         },
         None => None,

@@ -1,4 +1,5 @@
-//! The buyer's way to the provider's page and back. These addresses name checkouts only.
+//! The endpoints that send a buyer's browser to the provider's checkout page and receive it back. They accept
+//! checkout ids only.
 
 use super::Api;
 use super::problem::Problem;
@@ -24,7 +25,7 @@ pub(super) fn routes() -> Router<Api> {
     Router::new().route("/pay/{id}", get(pay)).route("/return/{id}", get(returned))
 }
 
-/// The query of a link.
+/// The query parameters of a buyer's link.
 #[derive(Default)]
 struct Query {
     secret: Option<String>,
@@ -35,7 +36,7 @@ struct Query {
 }
 
 impl Query {
-    /// Mail programs and trackers add parameters, so others are ignored.
+    /// Parses the query. Unknown parameters are ignored, because mail clients and trackers add their own.
     fn read(RawQuery(query): RawQuery) -> Self {
         let mut read = Self::default();
         for (name, value) in form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
@@ -50,7 +51,7 @@ impl Query {
     }
 }
 
-/// A wrong secret gets the answer of an unknown id.
+/// Loads the checkout for a buyer's link. A wrong secret gets the same response as an unknown id.
 async fn load(app: &App, id: String, query: &Query) -> Result<Checkout, Problem> {
     let found = app.database.run(move |connection| checkouts::load(connection, &id)).await?;
     found.filter(|checkout| app.links.admits(checkout, query.secret.as_deref(), app.now())).ok_or_else(|| {
@@ -79,14 +80,14 @@ async fn pay(State(api): State<Api>, Path(id): Path<String>, query: RawQuery) ->
     if let Some(page) = checkout.page() {
         return Ok(redirect(page));
     }
-    // While the bank decides, another page would let the buyer pay twice.
+    // Do not open another session while a payment is processing, or the buyer could pay twice.
     if !checkout.has_payment() {
         notify(&api.app, &checkout, Input::PageWanted).await?;
     }
     Ok(page(&api.app, &checkout, Arrival::ToPay))
 }
 
-/// Shows the buyer what became of the payment. That they come back does not say that they have paid.
+/// Handles a buyer returning from the provider's page. The return itself is no proof of payment.
 async fn returned(
     State(api): State<Api>,
     Path(id): Path<String>,
@@ -97,7 +98,7 @@ async fn returned(
     if query.is_back {
         return Ok(page(&api.app, &checkout, Arrival::Back));
     }
-    // A reload must not cost a request to the provider each time.
+    // Poll the provider on arrival only, not on each automatic reload.
     if !query.is_waiting {
         notify(&api.app, &checkout, Input::BuyerReturned).await?;
     }
@@ -108,7 +109,7 @@ async fn returned(
         .map_or_else(|| page(&api.app, &checkout, Arrival::Finished), redirect))
 }
 
-/// How the buyer has come to a page.
+/// How the buyer reached our status page.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Arrival {
     ToPay,
@@ -120,7 +121,7 @@ fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('"', "&quot;").replace('<', "&lt;")
 }
 
-/// A page that needs no script: it reloads itself until the outcome is known.
+/// Renders the buyer's status page. It reloads itself, without JavaScript, until the outcome is known.
 fn page(app: &App, checkout: &Checkout, arrival: Arrival) -> Response {
     let is_paid = checkout.accepted.is_some()
         && checkout.orders.iter().any(|order| order.status != OrderStatus::Failed);

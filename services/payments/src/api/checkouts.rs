@@ -1,6 +1,9 @@
-//! Checkouts for shops: create, read, list and cancel.
+//! The endpoints with which shops create, read, list and cancel checkouts.
 //!
-//! Checkouts and payment orders have ids of their own, and the same id may name one of each.
+//! Creation is atomic and idempotent on the checkout id. It needs only the database: the executor contacts
+//! the provider and the wallet afterwards.
+//!
+//! Checkouts and payment orders have separate id spaces, so the same id may name one of each.
 
 use super::once::Request;
 use super::problem::Problem;
@@ -25,9 +28,9 @@ use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A checkout that stays unpaid for so long gives way to newer ones that need its seller's limit.
+/// A checkout unpaid for this long may be cancelled to free its seller's verification limit for a newer one.
 const ABANDONED_AFTER: Duration = Duration::from_secs(30 * 60);
-/// Checkouts in one answer.
+/// The maximum number of checkouts per list response.
 pub(super) const LONGEST_LIST: u32 = 100;
 
 pub(super) fn routes() -> Router<Api> {
@@ -88,7 +91,7 @@ fn set_commissions(payment: &mut NewPayment, policy: Option<&CommissionPolicy>) 
     Ok(())
 }
 
-/// Stores a checkout with everything that belongs to it, or nothing.
+/// Atomically stores a checkout with its orders. A repeat of the same request returns the existing checkout.
 fn create_checkout(
     connection: &mut Connection,
     app: &App,
@@ -134,15 +137,16 @@ fn create_checkout(
     Ok((201, json(responses::Checkout::new(&present, &app.links)).to_string()))
 }
 
-/// Refuses payments above what the sellers may receive before their owners are known.
+/// Rejects a checkout that would take a seller over its verification limit.
 ///
-/// Unpaid checkouts count too, or several buyers could exceed a limit together. Abandoned ones are cancelled as far as that
-/// makes room; if it does not, the refusal rolls the cancellations back.
+/// Unpaid checkouts count towards the limit, or several buyers could exceed it together. Abandoned checkouts
+/// are cancelled until the new one fits. If it still does not fit, the rejection rolls those cancellations
+/// back.
 fn check_limits(connection: &mut Connection, app: &App, checkout: &Checkout) -> Result<(), Problem> {
     let Some(limits) = &app.policies.verification else { return Ok(()) };
     let sellers: Vec<_> = checkout.orders.iter().map(|order| (order.seller.as_str(), order.amount)).collect();
     let (currency, now) = (checkout.currency, checkout.created_at);
-    // Each round fails one checkout, so the rounds end.
+    // The loop terminates because each iteration cancels one checkout.
     'check: while let Some((account, refusal)) =
         account_checks::refusal(connection, limits, &sellers, currency)?
     {
@@ -231,7 +235,8 @@ async fn show_order(
     .await
 }
 
-/// A checkout or an order; also a checkout by the provider's id of its page or payment.
+/// Returns the checkout or order with this id. A checkout can also be found by the provider's session or
+/// payment id.
 async fn show_either(
     State(api): State<Api>,
     headers: HeaderMap,

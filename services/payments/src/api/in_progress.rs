@@ -1,5 +1,5 @@
-//! Requests with an idempotency key that are being worked at. A second one with the same key is refused until the first
-//! has its answer.
+//! Tracks the idempotency keys of this process's in-flight requests. A second request with the same key is
+//! rejected until the first completes.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,11 +10,11 @@ fn lock(keys: &Keys) -> MutexGuard<'_, BTreeSet<(String, String)>> {
     keys.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The keys in use, each with its caller.
+/// The (caller, idempotency key) pairs of in-flight requests.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InProgress(Keys);
 
-/// A request in progress, until it is dropped.
+/// A guard that marks an idempotency key as in flight until it is dropped.
 #[derive(Debug)]
 pub(super) struct Begun {
     keys: Keys,

@@ -1,4 +1,7 @@
-//! The service over HTTP: for shops, for buyers, for the provider's webhooks.
+//! The HTTP API for shops, buyers and the provider's webhooks.
+//!
+//! Handlers never move money. They commit a request or event to the database before responding, and wake the
+//! executor. Accepted work therefore survives a crash, or an outage of the provider or the wallet.
 
 mod accounts;
 mod buyers;
@@ -33,17 +36,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// The longest body: a checkout with a hundred orders, or a webhook.
+/// The maximum body size, enough for a webhook or a checkout with 100 orders.
 const MAX_BODY: usize = 256 << 10;
 
-/// The service and who may call it.
+/// The state shared by the API's handlers.
 #[derive(Clone, Debug)]
 pub(crate) struct Api {
     app: Arc<App>,
-    /// Names of callers by the hash of their token, so that the time of a lookup reveals nothing about tokens.
+    /// The callers, keyed by the hash of their token, so that lookup timing reveals nothing about the tokens.
     callers: Arc<BTreeMap<Vec<u8>, Caller>>,
     in_progress: InProgress,
-    /// For long reads, which would delay payments on the shared connections.
+    /// Separate connections for long reads, which would otherwise delay payments.
     reader: Reader,
 }
 
@@ -51,12 +54,13 @@ pub(crate) struct Api {
 #[derive(Clone, Debug)]
 struct Caller {
     name: String,
-    /// It may read and change what other callers have sent.
+    /// Whether this caller may read and change other callers' payments.
     is_admin: bool,
 }
 
 impl Caller {
-    /// Whether it may see and change what has this owner. Rows from before owners were stored belong to all callers.
+    /// Whether this caller may read and change an object of `owner`. Old rows without a stored owner are open
+    /// to all callers.
     fn may_use(&self, owner: Option<&str>) -> bool {
         self.is_admin || owner.is_none_or(|owner| owner == self.name)
     }
@@ -113,7 +117,7 @@ impl Api {
         })
     }
 
-    /// The caller of a request that decides where money goes.
+    /// Authenticates the caller, and checks that it may request pay-outs and onboard sellers.
     fn pay_out_caller(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
         let caller = self.caller(headers)?;
         let Some(policy) = &self.app.policies.pay_out else {
@@ -128,7 +132,7 @@ impl Api {
         Ok(caller)
     }
 
-    /// Answers with what the work reads from the database.
+    /// Runs a database read and returns its result as a JSON response.
     async fn read<T: serde::Serialize + Send + 'static>(
         &self,
         work: impl FnOnce(&mut Connection) -> Result<T, Problem> + Send + 'static,
@@ -136,7 +140,7 @@ impl Api {
         Ok(json_response(200, json(self.app.database.run(work).await?).to_string()))
     }
 
-    /// Carries a request out once, and wakes the executor.
+    /// Executes a request idempotently, and wakes the executor.
     async fn answer(
         &self,
         request: Request,
@@ -167,7 +171,8 @@ async fn webhook(
     let now = app.now();
     let event = match app.provider.event(signature, &body, now) {
         Ok(event) => event,
-        // An error would make the provider send it again for days, and then disable the endpoint.
+        // Acknowledge and ignore the event. After an error, the provider would retry for days and then
+        // disable the endpoint.
         Err(WebhookError::OtherMode) => {
             app.events_of_other_mode.fetch_add(1, Ordering::Relaxed);
             return Ok(StatusCode::OK);

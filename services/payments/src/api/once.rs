@@ -1,4 +1,5 @@
-//! Requests with an Idempotency-Key: carried out once. A repeated one gets the first answer.
+//! Handles the `Idempotency-Key` header. A request is executed once, and a repeat gets the first successful
+//! response. That response is stored in the same transaction as the request's effects.
 
 use super::in_progress::InProgress;
 use super::problem::Problem;
@@ -11,17 +12,17 @@ use axum::http::HeaderMap;
 use idempotency_key::{HEADER, Refusal, Rules, repeated};
 use serde_json::Value;
 
-/// Shops repeat a request after 429, so that is the answer while the first one is in progress.
+/// A duplicate of an in-flight request gets 429, because shops retry on that status.
 pub(super) const RULES: Rules = Rules { longest: 255, in_progress: 429 };
-/// The address whose keys stand for themselves in the database. Those of others have the address before them, since a
-/// caller may use one key for a payment and for its refund.
+/// The one endpoint whose idempotency keys are stored as they are. Other keys are prefixed with their
+/// endpoint, because a caller may use the same key for a payment and its refund.
 const FIRST_ADDRESS: &str = "/v1/payments";
 
-/// A request, and what a repetition is recognised by.
+/// The parts of a request by which a repeat is recognized.
 #[derive(Clone, Debug)]
 pub(super) struct Request {
     pub(super) caller: String,
-    /// The key with its address, if there is one.
+    /// The idempotency key, scoped to its endpoint. `None` if the header is absent.
     key: Option<String>,
     /// The fingerprint of the body.
     pub(super) digest: String,
@@ -29,7 +30,8 @@ pub(super) struct Request {
 }
 
 impl Request {
-    /// Reads the key of a request to an address. The body is JSON that was read before.
+    /// Reads the idempotency key of a request to the endpoint `address`, and fingerprints its already
+    /// validated JSON body.
     pub(super) fn new(
         caller: String,
         address: &str,
@@ -41,18 +43,19 @@ impl Request {
         refuse_card_numbers(key.as_deref().unwrap_or_default())?;
         let key = key.map(|key| if address == FIRST_ADDRESS { key } else { format!("{address} {key}") });
         let value: Value = serde_json::from_slice(body).unwrap_or_default();
-        // The order of fields does not matter, nor do blanks.
+        // Hash the reserialized JSON, so that field order and whitespace do not matter.
         Ok(Self { caller, key, digest: uuid_of(&["request", &value.to_string()]), at })
     }
 
-    /// Carries the request out, or repeats the answer to the first one with its key: the status and the body.
+    /// Executes `work`, or replays the response stored under the request's idempotency key. Returns the
+    /// status and body.
     pub(super) async fn carry_out(
         self,
         database: &Database,
         in_progress: &InProgress,
         work: impl FnOnce(&mut Connection) -> Result<(u32, String), Problem> + Send + 'static,
     ) -> Result<(u32, String), Problem> {
-        // Until the end of this function.
+        // This guard marks the key as in flight until the function returns.
         let _begun = match &self.key {
             Some(key) => {
                 Some(in_progress.begin(&self.caller, key).ok_or_else(|| Problem::from(RULES.in_progress()))?)
@@ -69,7 +72,7 @@ impl Request {
     ) -> Result<(u32, String), Problem> {
         let Self { caller, key, digest, at } = self;
         let Some(key) = key else { return work(connection) };
-        // Another instance may be working at the same request.
+        // Also lock the key in the database, because another instance may be handling the same request.
         if !stories::lock_key(connection, &caller, &key)? {
             return Err(RULES.in_progress().into());
         }

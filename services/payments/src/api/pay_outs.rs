@@ -1,4 +1,7 @@
-//! Money that leaves: pay-outs, their reversals, and disputes.
+//! Endpoints for pay-outs, their reversals, and disputes.
+//!
+//! A handler only validates and stores a request, idempotently on the caller's id. The executor checks the
+//! balance and moves the money afterwards.
 
 use super::once::Request;
 use super::problem::Problem;
@@ -29,7 +32,8 @@ pub(super) fn routes() -> Router<Api> {
         .route("/v1/disputes/{id}", get(show_dispute))
 }
 
-/// Where an account's money goes. A seller who was onboarded here is never paid to another seller's connected account.
+/// Resolves a pay-out's destination, which defaults to the seller's connected account. A seller onboarded
+/// here can never be paid to another seller's connected account.
 fn destination_of(
     connection: &mut Connection,
     account: &str,
@@ -71,7 +75,7 @@ async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Resu
             }
             let destination = destination_of(connection, &account, named.clone())?;
             let wanted = PayOut::new(id.clone(), account.clone(), amount, currency, destination, created_at);
-            // Another request with this id may be faster.
+            // If a concurrent request inserted this id first, fall through and treat this one as a repeat.
             if pay_outs::create(connection, &wanted)? {
                 pay_outs::assign(connection, &id, &caller.name)?;
                 let text = format!("{} asks for the pay-out", caller.name);
@@ -116,7 +120,7 @@ async fn show(
     .await
 }
 
-/// Takes money back from a connected account, once for each `reversal_id`.
+/// Requests a reversal of a pay-out to a connected account. Idempotent on `reversal_id`.
 async fn reverse(
     State(api): State<Api>,
     headers: HeaderMap,

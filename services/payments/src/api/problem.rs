@@ -1,4 +1,4 @@
-//! Errors for programs and people, in the form of the other services.
+//! API errors as `application/problem+json`, in the same format as the other services.
 
 use super::MAX_BODY;
 use crate::database::DatabaseError;
@@ -7,13 +7,13 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use http_common::problem::ProblemDetails;
 
-/// Why a request was not done.
+/// An API error response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Problem {
     pub(crate) status: StatusCode,
-    /// For programs. A code keeps its meaning.
+    /// The machine-readable error code. Its meaning is stable across releases.
     pub(crate) code: &'static str,
-    /// For people.
+    /// The human-readable explanation.
     pub(crate) detail: String,
     pub(crate) field: Option<String>,
 }
@@ -23,19 +23,20 @@ impl Problem {
         Self { status, code, detail: detail.into(), field: None }
     }
 
-    /// The rules refuse the value of a field.
+    /// A 422 error: a business rule rejects the value of `field`.
     pub(crate) fn refused(code: &'static str, field: &str, detail: impl Into<String>) -> Self {
         Self { field: Some(field.to_owned()), ..Self::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail) }
     }
 
-    /// A field is missing, malformed or unknown.
+    /// A 400 error: `field` is missing, malformed or unknown.
     pub(crate) fn field(field: &str, detail: impl std::fmt::Display) -> Self {
         let detail = format!("{field} {detail}");
         Self { field: Some(field.to_owned()), ..Self::new(StatusCode::BAD_REQUEST, "invalidField", detail) }
     }
 }
 
-/// Replaces the plain text with which axum rejects a path or a body before the handler runs.
+/// Converts axum's plain-text rejections of a path or body, which occur before the handler runs, to
+/// `problem+json`.
 pub(super) async fn replace_rejection(response: Response) -> Response {
     let is_plain =
         response.headers().get(CONTENT_TYPE).is_some_and(|value| value.as_bytes().starts_with(b"text/plain"));

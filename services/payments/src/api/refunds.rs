@@ -1,4 +1,4 @@
-//! Refunds that shops ask for.
+//! The endpoint for refund requests. It only validates and stores the refund; the executor moves the money.
 
 use super::Api;
 use super::checkouts::{find_by_order, unknown};
@@ -21,7 +21,7 @@ pub(super) fn routes() -> Router<Api> {
     Router::new().route("/v1/payments/{id}/refunds", post(create))
 }
 
-/// Returns money of an order to the buyer, once for each `refund_id`.
+/// Requests a refund of an order. Idempotent on `refund_id`.
 async fn create(
     State(api): State<Api>,
     headers: HeaderMap,
@@ -40,7 +40,8 @@ async fn create(
             let detail = "the buyer's bank has taken the money back: a refund would return it twice";
             return Err(Problem::refused("disputed", "payment_order_id", detail));
         }
-        // An empty string is no amount: a form's empty field must not mean "all".
+        // Reject an empty amount instead of treating it as absent, so that a blank form field cannot trigger
+        // a full refund.
         let amount = amount.map(|amount| payable(&amount.0, currency)).transpose()?;
         let refund =
             checkout.request_refund(&id, &order, amount, now).cloned().map_err(|error| match error {

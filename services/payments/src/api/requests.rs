@@ -1,4 +1,4 @@
-//! The bodies and queries of requests. Errors name the field.
+//! Parses and validates request bodies and queries. Each error names the offending field.
 
 use super::problem::Problem;
 use super::values::{
@@ -18,7 +18,7 @@ use serde_json::Value;
 use serde_path_to_error::Segment;
 use utoipa::ToSchema;
 
-/// Orders of one checkout. Providers show each to the buyer.
+/// The maximum number of orders per checkout. The provider shows each one to the buyer as a line item.
 const MOST_ORDERS: usize = 100;
 
 #[derive(Deserialize, ToSchema)]
@@ -103,8 +103,8 @@ pub(super) struct NewOnboardingLink {
     pub(super) country: Option<Country>,
     /// Used only when a connected account is created.
     pub(super) email: Option<Email>,
-    /// Stripe requires `recipient` for sellers outside the region that the operator's account can transfer to. Used only when a
-    /// connected account is created. Default: `full`.
+    /// Stripe requires `recipient` for sellers outside the region that the operator's account can transfer
+    /// to. Used only when a connected account is created. Default: `full`.
     pub(super) service_agreement: Option<ServiceAgreement>,
     /// Create a new connected account if the present one is not in `country`. Default: false.
     pub(super) replace: Option<bool>,
@@ -117,20 +117,20 @@ pub(super) enum ServiceAgreement {
     Recipient,
 }
 
-/// Reads a body.
+/// Parses a JSON request body, rejecting any that contains a card number.
 pub(super) fn read<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
     let value = read_json(body)?;
     if !value.is_object() {
         return Err(Problem::field("the body", "must be a JSON object"));
     }
-    // serde would take the items of a list for the fields.
+    // Check this explicitly, because serde would also accept an array as a struct's positional fields.
     if value["payment_orders"].as_array().is_some_and(|orders| !orders.iter().all(Value::is_object)) {
         return Err(Problem::field("payment_orders", "must be a list of JSON objects"));
     }
     typed(value)
 }
 
-/// Reads a query.
+/// Parses a query string.
 pub(super) fn query<T: DeserializeOwned>(query: Option<&str>) -> Result<T, Problem> {
     typed(form_urlencoded::parse(query.unwrap_or_default().as_bytes()).into_owned().collect())
 }
@@ -160,12 +160,12 @@ fn typed<T: DeserializeOwned>(value: Value) -> Result<T, Problem> {
     })
 }
 
-/// A field of which an empty string means the same as none, as forms send it.
+/// Treats a blank string as absent, since forms submit unfilled fields that way.
 pub(super) fn filled(text: Option<String>) -> Option<String> {
     text.filter(|text| !text.trim().is_empty())
 }
 
-/// Refuses a text with a card number. The text must not be logged.
+/// Rejects a string that contains a card number. The string must not be logged.
 pub(crate) fn refuse_card_numbers(text: &str) -> Result<(), Problem> {
     if !contains_card_number(text) {
         return Ok(());
@@ -174,7 +174,7 @@ pub(crate) fn refuse_card_numbers(text: &str) -> Result<(), Problem> {
     Err(Problem::new(StatusCode::UNPROCESSABLE_ENTITY, "cardNumber", detail))
 }
 
-/// All texts and numbers of a value: escapes could hide a card number in the body.
+/// Scans every decoded key, string and number, because JSON escapes can hide a card number in the raw body.
 fn refuse_hidden_card_numbers(value: &Value) -> Result<(), Problem> {
     match value {
         Value::String(text) => refuse_card_numbers(text),
@@ -188,7 +188,7 @@ fn refuse_hidden_card_numbers(value: &Value) -> Result<(), Problem> {
     }
 }
 
-/// Reads JSON that holds no card number.
+/// Parses JSON, rejecting it if it contains a card number.
 fn read_json(body: &[u8]) -> Result<Value, Problem> {
     refuse_card_numbers(&String::from_utf8_lossy(body))?;
     let value: Value = serde_json::from_slice(body).map_err(|error| {
@@ -202,7 +202,7 @@ fn read_json(body: &[u8]) -> Result<Value, Problem> {
     Ok(value)
 }
 
-/// An amount that can be paid.
+/// Parses the `amount` field, which must be positive and within the currency's precision.
 pub(crate) fn payable(text: &str, currency: Currency) -> Result<Amount, Problem> {
     let amount = Amount::parse_payable(text, currency)
         .map_err(|error| Problem::field("amount", format!("must be a string such as \"12.50\": {error}")))?;
@@ -220,7 +220,7 @@ pub(super) fn check_amount(
         .map_or(Ok(()), |refusal| Err(Problem::field("amount", format!("is not possible: {refusal}"))))
 }
 
-/// The name of an account that receives or pays.
+/// Validates the seller account in the field `name`. The service's own accounts are rejected.
 pub(super) fn seller(name: &str, account: String) -> Result<String, Problem> {
     values::check_account(&account).map_err(|problem| Problem::field(name, problem))?;
     if is_own_account(&account) {
@@ -235,13 +235,13 @@ pub(super) fn currency(code: &values::Currency) -> Result<Currency, Problem> {
         .ok_or_else(|| Problem::field("currency", "must be a code of ISO 4217, as in \"USD\""))
 }
 
-/// A payment that a shop asks for.
+/// A shop's checkout request, after validation.
 #[derive(Clone, Debug)]
 pub(crate) struct NewPayment {
     pub(crate) checkout_id: String,
     pub(crate) currency: Currency,
     pub(crate) orders: Vec<Order>,
-    /// The marketplace's share of each order, where the shop names one.
+    /// For each order, the commission rate if the shop specified one.
     pub(crate) shares: Vec<Option<Share>>,
     pub(crate) visit: Visit,
     pub(crate) buyer_account: String,
@@ -251,7 +251,7 @@ pub(crate) struct NewPayment {
 }
 
 impl NewPayment {
-    /// Reads the body, and checks the rules between its fields.
+    /// Parses the request body, and checks the constraints that span several fields.
     pub(crate) fn read(body: &[u8]) -> Result<Self, Problem> {
         let body: NewCheckout = read(body)?;
         let first = body.payment_orders.first().filter(|_| body.payment_orders.len() <= MOST_ORDERS);

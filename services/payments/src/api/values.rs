@@ -1,4 +1,4 @@
-//! The strings and states of requests and responses. Each has its check and its schema in one place.
+//! The string and enum types of the API. Each type's validation and OpenAPI schema are defined together.
 
 use crate::card_numbers::is_bank_account_number;
 use crate::database::values::name_of;
@@ -15,7 +15,7 @@ use utoipa::{PartialSchema, ToSchema};
 
 const LONGEST_ID: usize = 64;
 const LONGEST_ACCOUNT: usize = 128;
-/// These are within the provider's limits.
+/// These maximum lengths are within the provider's own limits.
 const LONGEST_NAME: usize = 250;
 const LONGEST_EMAIL: usize = 254;
 const LONGEST_URL: usize = 2000;
@@ -33,7 +33,8 @@ fn matching(pattern: &str, description: &str) -> ObjectBuilder {
     string(description).pattern(Some(pattern))
 }
 
-/// Defines strings, each with its schema and, if requests have it, its check. An error continues the name of the field.
+/// Defines string newtypes, each with a schema and, if used in requests, a validator. A validator's message
+/// is appended to the field's name, so it must read as a predicate ("is empty").
 macro_rules! strings {
     ($($name:ident = $schema:expr $(, $check:expr)?;)*) => {$(
         #[derive(Clone, Debug, Serialize)]
@@ -158,7 +159,7 @@ fn check_destination(text: &str) -> Result<(), String> {
     )
 }
 
-/// States, which have the names that they have in the database.
+/// Implements serialization and the schema for state enums, using the same names as the database.
 macro_rules! states {
     ($($type:ty),*) => {$(
         impl Serialize for $type {

@@ -1,6 +1,8 @@
-//! Manual bookings: finance explains a mismatch with a transfer, and says who decided it and why.
+//! Manual bookings: transfers by which the finance team resolves a reconciliation mismatch. Each records who
+//! decided it and why.
 //!
-//! This file has the rules and does no I/O. `database::bookings` stores bookings, and [`sending`] sends them to the wallet.
+//! This file holds the rules and does no I/O. `database::bookings` stores bookings, and [`sending`] sends
+//! them to the wallet.
 //!
 //! ```text
 //!   an open mismatch ──▶ PENDING: the mismatch is closed ──▶ DONE ──▶ a reversal is DONE: the mismatch is open again
@@ -9,7 +11,7 @@
 //!
 //! # Invariants
 //! - A mismatch has at most one booking in effect.
-//! - A booking's id is computed from the mismatch and the number of its bookings, so the wallet executes it once.
+//! - A booking's id is derived from the mismatch and its booking count, so the wallet deduplicates retries.
 
 pub mod sending;
 
@@ -21,12 +23,13 @@ use crate::reconciliation::Class;
 use crate::time::Time;
 use crate::wallet::Transfer;
 
-/// The statement of mismatches that the service raises itself, about money at the provider.
+/// The placeholder statement name on mismatches that come from no file: the service raises them itself, about
+/// money at the provider.
 pub const OWN_STATEMENT: &str = "payments";
 const MAX_NAME_CHARS: usize = 64;
 const MAX_REASON_CHARS: usize = 500;
 
-/// How far a booking is.
+/// The status of a manual booking.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BookingStatus {
     /// The wallet has not answered yet.
@@ -43,7 +46,7 @@ impl BookingStatus {
         [(Self::Pending, "PENDING"), (Self::Done, "DONE"), (Self::Rejected, "REJECTED")];
 }
 
-/// Who decides something, and why.
+/// The person who made a manual decision, and their reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Author {
     /// The person's name.
@@ -53,10 +56,10 @@ pub struct Author {
 }
 
 impl Author {
-    /// Checks both strings.
+    /// Trims and validates the name and the reason.
     ///
     /// # Errors
-    /// One is empty, too long, or more than one line.
+    /// Either is empty, too long, or more than one line.
     pub fn new(name: &str, reason: &str) -> Result<Self, BookingError> {
         Ok(Self {
             name: line("the name", name, MAX_NAME_CHARS)?,
@@ -75,7 +78,7 @@ fn line(field: &str, text: &str, max_chars: usize) -> Result<String, BookingErro
     Ok(text.to_owned())
 }
 
-/// A transfer that finance has decided.
+/// A manual transfer that the finance team entered for a mismatch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Booking {
     /// The transfer. Its `transaction_id` is the booking's id.
@@ -86,22 +89,22 @@ pub struct Booking {
     pub reverses: Option<String>,
     /// Who decided it, and why.
     pub author: Author,
-    /// When.
+    /// When the booking was entered.
     pub booked_at: Time,
-    /// How far it is.
+    /// The booking's status.
     pub status: BookingStatus,
     /// Why the wallet rejected it.
     pub rejection: Option<String>,
 }
 
 impl Booking {
-    /// Its id, here and in the wallet.
+    /// The booking's id, which is also its transaction id in the wallet.
     #[must_use]
     pub fn id(&self) -> &str {
         &self.transfer.transaction_id
     }
 
-    /// What became of it, for its author.
+    /// Describes the booking's outcome for the person who entered it.
     #[must_use]
     pub fn outcome(&self) -> String {
         let Transfer { from, to, amount, currency, .. } = &self.transfer;
@@ -130,7 +133,7 @@ pub enum BookingError {
     /// The id is unknown.
     #[error("{0}")]
     NotFound(String),
-    /// Another request changed it first, or the booking is in another state.
+    /// A concurrent request changed the mismatch or booking, or the booking is in the wrong state.
     #[error("{0}")]
     Conflict(String),
     /// The database has failed.
@@ -138,12 +141,12 @@ pub enum BookingError {
     Database(#[from] DatabaseError),
 }
 
-/// The accounts and the amount of a booking, as far as they are given.
+/// The accounts and amount of a booking, any of which may still be missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Draft {
-    /// The account that pays.
+    /// The debit account.
     pub from: Option<String>,
-    /// The account that receives.
+    /// The credit account.
     pub to: Option<String>,
     /// The amount, as a decimal string.
     pub amount: Option<String>,
@@ -153,7 +156,7 @@ pub struct Draft {
 fn surplus(mismatch: &StoredMismatch) -> Option<Amount> {
     let StoredMismatch { in_file, in_ledger, .. } = *mismatch;
     let surplus = match mismatch.class {
-        // The amount in the ledger is that of a related payment here.
+        // For these classes, `in_ledger` is the amount of a related payment, so it must not be subtracted.
         Class::MissingInLedger | Class::DuplicateLine | Class::UnknownRefund | Class::UnknownChargeback => {
             in_file?
         }
@@ -165,13 +168,14 @@ fn surplus(mismatch: &StoredMismatch) -> Option<Amount> {
     Some(surplus).filter(|surplus| !surplus.is_zero())
 }
 
-/// Whether it is about a failed refund whose money waits in `payments-held`.
+/// Whether the mismatch is about a failed refund whose money is parked in `payments-held`.
 fn is_parked(mismatch: &StoredMismatch) -> bool {
     mismatch.statement == OWN_STATEMENT && mismatch.class == Class::MissingInFile
 }
 
 impl Draft {
-    /// What a mismatch shows by itself: the amount, and the service's side of the transfer. `is_of_bank`: who wrote the statement.
+    /// Prefills the fields that follow from the mismatch: the amount and the service's side of the transfer.
+    /// `is_of_bank` says whether the statement came from a bank or from the provider, if known.
     #[must_use]
     pub fn suggested(mismatch: &StoredMismatch, is_of_bank: Option<bool>, clearing: &str) -> Self {
         let Some(surplus) = surplus(mismatch) else { return Self::default() };
@@ -187,7 +191,8 @@ impl Draft {
             None => None,
         };
         let account = account.map(str::to_owned);
-        // These accounts are negative by what the provider or bank has, so they pay when money has arrived.
+        // These accounts mirror the provider's or bank's balance with a negative sign, so a surplus there is
+        // booked by debiting them.
         if surplus.is_negative() {
             Self { from: None, to: account, amount }
         } else {
@@ -195,10 +200,10 @@ impl Draft {
         }
     }
 
-    /// The transfer of this draft, completed from `suggested`.
+    /// Builds the transfer, taking missing fields from `suggested`.
     ///
     /// # Errors
-    /// Something is missing, or finance may not book it.
+    /// A field is still missing, or the accounts or amount are not allowed in a manual booking.
     pub fn transfer(
         self,
         suggested: Self,
@@ -232,7 +237,8 @@ impl Draft {
             return invalid("the amount is missing, and this mismatch does not show it".to_owned());
         };
         let amount = amount_of(&text, currency)?;
-        // This catches a missing decimal point, and keeps a mismatch from being a licence for any transfer.
+        // Cap the booking at the mismatch's amounts. This catches a missing decimal point, and stops a
+        // mismatch from authorizing an arbitrary transfer.
         let limit: Amount =
             [mismatch.in_file, mismatch.in_ledger].into_iter().flatten().map(Amount::abs).sum();
         if amount > limit {

@@ -1,4 +1,5 @@
-//! Sends ledger entries that belong to no checkout to the wallet: manual bookings, the corrections of reconciliations, and debts.
+//! Sends the wallet those ledger entries that belong to no checkout: manual bookings, reconciliation
+//! corrections and debts.
 
 use super::Booking;
 use crate::database::{Connection, Database, DatabaseError, bookings, statements};
@@ -10,11 +11,11 @@ use crate::wallet::{Transfer, Wallet, WalletAnswer};
 pub enum Outcome {
     /// The money has moved.
     Done,
-    /// It has not.
+    /// The wallet rejected the transfer, and no money moved.
     Rejected {
         /// The wallet's reason.
         reason: String,
-        /// The id is used up, so repeating the request cannot succeed.
+        /// Whether the rejection consumed the transfer id, so that a retry cannot succeed.
         is_final: bool,
     },
 }
@@ -25,7 +26,8 @@ async fn ask(wallet: &dyn Wallet, transfer: &Transfer) -> Result<Outcome, String
         WalletAnswer::Unanswered { reason, .. } => return Err(reason),
         WalletAnswer::Refused(reason) => reason,
     };
-    // An earlier attempt may have succeeded without its answer arriving, and the key may have lost a right since.
+    // Look the transfer up before trusting the rejection. An earlier attempt may have succeeded with its
+    // response lost, and our API key may have lost a permission since.
     let known = wallet.find(&transfer.transaction_id).await.map_err(|answer| answer.reason)?;
     let legs = [(transfer.from.clone(), -transfer.amount), (transfer.to.clone(), transfer.amount)];
     Ok(match known {
@@ -34,7 +36,7 @@ async fn ask(wallet: &dyn Wallet, transfer: &Transfer) -> Result<Outcome, String
     })
 }
 
-/// Sends one transfer and stores the outcome. `Err` inside if the wallet did not answer.
+/// Sends one transfer and stores the outcome. The inner result is `Err` if the wallet did not respond.
 async fn send(
     database: &Database,
     wallet: &dyn Wallet,
@@ -53,11 +55,11 @@ async fn send(
     database.run(store).await.map(Ok)
 }
 
-/// Sends a new booking at once, so that its author learns the outcome, and returns it as it stands then. Without an answer it
-/// stays pending, and the service repeats it.
+/// Sends a new booking immediately, so that its author sees the outcome, and returns the updated booking. If
+/// the wallet does not respond, the booking stays pending and the service retries it.
 ///
 /// # Errors
-/// The database has failed.
+/// A database operation failed.
 pub async fn send_now(
     database: &Database,
     wallet: &dyn Wallet,

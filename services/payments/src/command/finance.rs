@@ -41,12 +41,14 @@ pub(super) enum Command {
     },
     /// Assigns a dispute to one order of its checkout, or says how much of it the provider has returned.
     Dispute(DisputeArgs),
-    /// Writes off a debt at the expense of payments-fees. What the account has at that moment is collected first.
+    /// Writes off a debt at the expense of payments-fees. What the account has at that moment is collected
+    /// first.
     WriteOff(WriteOffArgs),
-    /// Prints the statement of an account: its sales, commissions, refunds, disputes, pay-outs and bookings in a period.
+    /// Prints the statement of an account: its sales, commissions, refunds, disputes, pay-outs and bookings
+    /// in a period.
     Statement(StatementArgs),
-    /// Compares the payment database with the wallet: each transfer must be in both, and each balance must be the sum of its postings. The
-    /// exit status is 1 if they differ.
+    /// Compares the payment database with the wallet: each transfer must be in both, and each balance must be
+    /// the sum of its postings. The exit status is 1 if they differ.
     Compare(ConfigArgs),
 }
 
@@ -67,10 +69,12 @@ pub(super) struct DecisionArgs {
 pub(super) struct BookArgs {
     /// The id of the mismatch, from `mismatches`.
     mismatch: String,
-    /// The debit account. If the provider or bank has more money than the ledger says, its account is the default.
+    /// The debit account. If the provider or bank has more money than the ledger says, its account is the
+    /// default.
     #[arg(long, value_name = "ACCOUNT")]
     from: Option<String>,
-    /// The credit account. If the provider or bank has less money than the ledger says, its account is the default.
+    /// The credit account. If the provider or bank has less money than the ledger says, its account is the
+    /// default.
     #[arg(long, value_name = "ACCOUNT")]
     to: Option<String>,
     /// The amount, in the currency of the mismatch. The default is the difference.
@@ -87,7 +91,8 @@ pub(super) struct DisputeArgs {
     /// The order whose seller pays. The other sellers get back what they have paid.
     #[arg(long, value_name = "ID", required_unless_present = "returned", conflicts_with = "returned")]
     order: Option<String>,
-    /// What the provider has returned in all, in the payment's currency, if its transactions have several currencies.
+    /// What the provider has returned in all, in the payment's currency, if its transactions have several
+    /// currencies.
     #[arg(long, value_name = "AMOUNT")]
     returned: Option<String>,
     #[command(flatten)]
@@ -214,7 +219,7 @@ fn write_off(
     Ok(ExitCode::SUCCESS)
 }
 
-/// What commands need that talk to the wallet.
+/// The runtime and clients for commands that call the wallet.
 struct Books {
     runtime: Runtime,
     database: Database,

@@ -25,8 +25,8 @@ pub struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Compares statements of providers and banks with the ledger. The exit status is 1 if people must look at
-    /// something, and 2 if a file is rejected.
+    /// Compares statements of providers and banks with the ledger. The exit status is 1 if people must look
+    /// at something, and 2 if a file is rejected.
     Reconcile(reconcile::ReconcileArgs),
     /// Runs the service until it is stopped.
     Serve(ConfigArgs),
@@ -110,7 +110,8 @@ struct DecisionArgs {
 struct CredentialArgs {
     /// The name, which is recorded with each action.
     name: String,
-    /// What the member may do: support reads and resends, finance also abandons payments, closes mismatches and exports, an operator does everything.
+    /// What the member may do: support reads and resends, finance also abandons payments, closes mismatches
+    /// and exports, an operator does everything.
     #[arg(long, value_enum, default_value = "support")]
     role: Role,
     /// Read a password from standard input, one line, instead of making a random one.
@@ -157,7 +158,7 @@ impl From<LevelArg> for Level {
     }
 }
 
-/// The exit status when people must look at something.
+/// The exit status when differences need manual review.
 const EXIT_OPEN: u8 = 1;
 /// The exit status when a command could not be carried out.
 const EXIT_FAILED: u8 = 2;
@@ -213,12 +214,12 @@ fn serve(config: &Path) -> anyhow::Result<ExitCode> {
     node::Clock::start().restart_after_step().context("cannot start the thread that watches the clock")?;
     let ended =
         crate::service::run(&settings, &secrets, people::system_time(), &node::args::become_service()?);
-    // This writes the log's last lines too.
+    // `exit` also flushes the remaining log lines.
     let status = node::exit(Ok(()));
     ended.map(|()| status)
 }
 
-/// Writes to standard output. A reader that has seen enough closes it, which is no error.
+/// Writes to standard output. A broken pipe, as with `| head`, is not an error.
 pub(crate) fn print(bytes: &[u8]) -> anyhow::Result<()> {
     let mut output = std::io::stdout().lock();
     match output.write_all(bytes).and_then(|()| output.flush()) {

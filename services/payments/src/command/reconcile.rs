@@ -1,4 +1,4 @@
-//! `reconcile`: statements against the ledger.
+//! The `payments reconcile` command, which compares statements with the ledger.
 
 use super::EXIT_OPEN;
 use crate::configuration::Configuration;
@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// `--fetch` asks for so much beyond now, since the provider's clock may be ahead.
+/// How far past the current time `--fetch` reads, in case the provider's clock is ahead.
 const CLOCK_DIFFERENCE: Duration = Duration::from_secs(300);
 
 #[derive(Debug, Args)]
@@ -26,16 +26,16 @@ pub(super) struct ReconcileArgs {
     /// Statements: camt.053, MT940, BAI2, Stripe's itemized balance transactions, Adyen's settlement details.
     #[arg(required_unless_present = "fetch", value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// The configuration of the service, whose database is the ledger. What is found is kept there, and corrections are sent to the
-    /// wallet.
+    /// The configuration of the service, whose database is the ledger. What is found is kept there, and
+    /// corrections are sent to the wallet.
     #[arg(long, value_name = "FILE", conflicts_with = "ledger")]
     config: Option<PathBuf>,
-    /// The ledger as CSV with the columns id, kind, amount, currency, date, references and fee. Without it the files
-    /// are only checked.
+    /// The ledger as CSV with the columns id, kind, amount, currency, date, references and fee. Without it
+    /// the files are only checked.
     #[arg(long, value_name = "FILE")]
     ledger: Option<PathBuf>,
-    /// Fetch the provider's balance transactions since the last fetch, and reconcile them with the service's database
-    /// (--config, by default payments.toml).
+    /// Fetch the provider's balance transactions since the last fetch, and reconcile them with the service's
+    /// database (--config, by default payments.toml).
     #[arg(long, conflicts_with = "ledger")]
     fetch: bool,
     /// Days after which a payment should be in a file, and a pay-out at the bank.
@@ -156,7 +156,7 @@ fn print(outcome: &Outcome, format: Output) -> anyhow::Result<()> {
         Output::Csv => report::csv(&outcome.mismatches, out),
     };
     match written.and_then(|()| out.flush()) {
-        // A reader that has seen enough closes the pipe.
+        // A broken pipe, as with `| head`, is not an error.
         Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error).context("cannot write the result"),
         _ => Ok(()),
     }

@@ -1,4 +1,4 @@
-//! `payments sandbox`.
+//! The `payments sandbox` command, which serves the simulated provider and wallet.
 
 use crate::{people, server};
 use anyhow::Context;
@@ -34,7 +34,8 @@ pub(super) struct SandboxArgs {
     /// The share of requests and webhooks that are lost, in percent.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100))]
     lose: u8,
-    /// The share of requests that are done but answered with an error, and of webhooks that come twice, in percent.
+    /// The share of requests that are done but answered with an error, and of webhooks that come twice, in
+    /// percent.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u8).range(0..=100))]
     repeat: u8,
     /// The share of answers and webhooks that come up to 5 seconds late, in percent.

@@ -1,7 +1,8 @@
-//! Compares this service's database with the wallet: each transfer of the house accounts must be in both, and the balance of
-//! each house account must be the sum of its postings. It continues where the last comparison ended.
+//! Compares this service's database with the wallet. Every transfer that involves a house account (one of the
+//! service's own) must be in both, and each house account's balance must equal the sum of its postings. Each
+//! run continues where the last one ended.
 //!
-//! `posting` has the rules, without I/O; [`run`] reads the wallet and stores what was found.
+//! `posting` holds the rules and does no I/O; [`run`] reads the wallet and stores the differences.
 
 mod posting;
 
@@ -16,19 +17,20 @@ use serde_json::Value as Json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Postings of one request.
+/// The number of postings fetched per request.
 const PAGE: usize = 1000;
-/// The wallet has a transfer before the database knows it, and its answer may be lost a few times.
+/// How long a transfer may be missing on one side before it is reported. The wallet executes a transfer
+/// before the database records it, and the response may be lost several times.
 const GRACE: Duration = Duration::from_secs(20 * 60);
-/// Differences that are stored at once. More of them have one cause.
+/// The maximum number of differences loaded per query. Any more would share a common cause.
 const MOST_DIFFERENCES: u32 = 1000;
 
 /// What a comparison has found.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
-    /// Postings that were compared.
+    /// The number of postings compared.
     pub postings: usize,
-    /// What differs. Finance teams find it among the mismatches.
+    /// A description of each difference. They are also stored as mismatches for the finance team.
     pub differences: Vec<String>,
 }
 
@@ -59,7 +61,7 @@ pub(crate) fn mismatch(
     }
 }
 
-/// The position behind which the next comparison goes on, and the sums up to it.
+/// The wallet position at which the last comparison ended, and the sums of the postings up to it.
 fn last_state(connection: &mut Connection) -> Result<(i64, Sums), DatabaseError> {
     let row = connection.query_one(
         "SELECT wallet_position, sums FROM comparison ORDER BY wallet_position DESC, compared_at DESC LIMIT 1",
@@ -75,8 +77,8 @@ fn last_state(connection: &mut Connection) -> Result<(i64, Sums), DatabaseError>
     Ok((row.get("wallet_position")?, sums.into_iter().map(amount).collect::<Result<_, _>>()?))
 }
 
-/// Compares a page of postings with the database, and marks what is in both. It ends before a transfer that the database may
-/// still learn of, and returns its position.
+/// Compares a page of postings with the database, and marks the matching entries. It stops at the first
+/// unknown transfer that is still within the grace period, and returns that transfer's position.
 fn compare_page(
     connection: &mut Connection,
     postings: &[Posting],
@@ -84,7 +86,7 @@ fn compare_page(
 ) -> Result<(Vec<Mismatch>, Option<i64>), DatabaseError> {
     let mut found = Vec::new();
     for posting in postings {
-        // Operators' own deposits have no id.
+        // Skip operators' deposits, which have no transaction id.
         let Some(id) = &posting.transaction_id else { continue };
         let entries = entries_of(connection, id)?;
         if entries.is_empty() && now.since(posting.at) < GRACE {
@@ -130,7 +132,7 @@ fn read_entry(row: &Row) -> Result<Entry, DatabaseError> {
     })
 }
 
-/// Transfers that the wallet has confirmed, and that are not among its postings.
+/// Finds entries that the database records as confirmed but that no wallet posting has matched.
 fn missing_in_wallet(connection: &mut Connection, now: Time) -> Result<Vec<Mismatch>, DatabaseError> {
     let before = Time(now.0 - i64::try_from(GRACE.as_millis()).unwrap_or_default());
     let rows = connection.query(
@@ -151,7 +153,7 @@ fn missing_in_wallet(connection: &mut Connection, now: Time) -> Result<Vec<Misma
     rows.iter().map(mismatch_of).collect()
 }
 
-/// Stores the end of a comparison.
+/// Stores a comparison's mismatches, and the checkpoint from which the next one continues.
 fn finish(
     connection: &mut Connection,
     position: i64,
@@ -162,7 +164,7 @@ fn finish(
 ) -> Result<(), DatabaseError> {
     for mismatch in found {
         statements::store_mismatch(connection, mismatch, now)?;
-        // It is reported once.
+        // Mark the transfer as compared, so that later runs do not report it again.
         mark_compared(connection, &mismatch.reference, now)?;
     }
     let sums: BTreeMap<&String, String> =
@@ -177,18 +179,18 @@ fn finish(
     Ok(())
 }
 
-/// When the last comparison ended, if there was one.
+/// The time of the last completed comparison, if any.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn last_time(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
     connection.value("SELECT MAX(compared_at) FROM comparison", &[])
 }
 
-/// Compares what has happened since the last time. `clearing` is the provider's account.
+/// Compares everything since the last comparison. `clearing` is the provider's clearing account.
 ///
 /// # Errors
-/// The wallet or the database does not answer. Nothing is lost: the next comparison begins at the same place.
+/// The wallet or the database failed. Nothing is skipped: the next comparison starts from the same position.
 pub async fn run(
     database: &Database,
     wallet: &HttpWallet,
@@ -197,7 +199,7 @@ pub async fn run(
 ) -> Result<Summary, String> {
     let mut house = Vec::new();
     for account in [clearing, FEES, BANK, HELD, DEBTS, CONVERSIONS] {
-        // An upgraded installation may lack some of them.
+        // An upgraded installation may lack some of these accounts.
         if wallet.account(account).await.map_err(|answer| no_answer(&answer))?.is_some() {
             house.push(account.to_owned());
         }
@@ -215,7 +217,8 @@ pub async fn run(
             .get("postings")
             .and_then(Json::as_array)
             .ok_or("the wallet has answered without postings")?;
-        // Rejected requests take up room on a page without appearing on it, so even an empty page can have a next one.
+        // Rejected requests count towards the page limit without being listed, so even an empty page can have
+        // a successor.
         let next = answer.get("next").and_then(|next| next.as_str()?.parse::<i64>().ok());
         let next = next.filter(|next| *next > position);
         let last = next.or_else(|| page.last().and_then(|posting| posting.get("seq")?.as_i64()));
@@ -235,7 +238,8 @@ pub async fn run(
         }
     }
     for missing in database.run(move |connection| missing_in_wallet(connection, now)).await.map_err(text)? {
-        // An earlier comparison may have passed its postings before the database had it.
+        // Check the transfer directly. An earlier run may have scanned its postings before the database
+        // recorded it.
         if !is_in_both(database, wallet, &missing.reference, now).await? {
             found.push(missing);
         }
@@ -268,7 +272,8 @@ async fn balances_at(
     posting::balances(account, &wallet.get(&format!("/v1/wallet/accounts/{account}?seq={position}")).await?)
 }
 
-/// Accounts that earlier comparisons have not summed start from their balances at `position`.
+/// Initializes the running sums of accounts that earlier comparisons did not cover, from their balances at
+/// `position`.
 async fn start_new_sums(
     wallet: &HttpWallet,
     house: &[String],
@@ -286,9 +291,10 @@ async fn start_new_sums(
     Ok(())
 }
 
-/// Asks the wallet for one transfer, and marks its entries if they agree with it.
+/// Whether the wallet and the database agree on one transfer. If so, its entries are marked as compared.
 async fn is_in_both(database: &Database, wallet: &HttpWallet, id: &str, now: Time) -> Result<bool, String> {
-    // Other programs choose their ids freely. Ours are UUIDs, and the wallet gives the post of a hold 20 letters and digits.
+    // Look up only ids that can be ours: UUIDs, or the 20 alphanumeric characters that the wallet assigns
+    // when a hold is posted. Other programs' ids are arbitrary strings.
     let is_ours = match id.len() {
         20 => id.bytes().all(|b| b.is_ascii_alphanumeric()),
         36 => {
@@ -312,7 +318,8 @@ async fn is_in_both(database: &Database, wallet: &HttpWallet, id: &str, now: Tim
     database.run(compare).await.map_err(|error: DatabaseError| error.to_string())
 }
 
-/// Closes earlier differences whose transfers are the same in both by now, as after a restored database has caught up.
+/// Closes earlier mismatches on which the wallet and the database now agree, for example after a restored
+/// database has caught up.
 async fn close_settled(database: &Database, wallet: &HttpWallet, now: Time) -> Result<(), String> {
     let open = |connection: &mut Connection| {
         let rows = connection.query(
@@ -339,8 +346,8 @@ async fn close_settled(database: &Database, wallet: &HttpWallet, now: Time) -> R
     Ok(())
 }
 
-/// Compares the balances of an account with the sums of its postings. The sums continue from the balances, so that a difference is
-/// reported once.
+/// Compares an account's balances with the running sums of its postings. The sums are then reset to the
+/// balances, so that a difference is reported only once.
 fn compare_balances(
     account: &str,
     balances: &[(Currency, Amount)],

@@ -5,34 +5,35 @@ use crate::time::Time;
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
 
-/// A change of what a house account owns, as the wallet reports it.
+/// A change to the balance of one of the service's own accounts, as reported by the wallet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Posting {
     pub(super) position: i64,
     pub(super) account: String,
-    /// `None` for a transfer with several legs.
+    /// The counterparty account. `None` for a multi-leg transfer.
     pub(super) other: Option<String>,
     pub(super) amount: Amount,
     pub(super) currency: Currency,
-    /// The id that the ledger has for it. `None` for an operator's deposit or withdrawal.
+    /// The id under which our database records the transfer. `None` for an operator's deposit or withdrawal.
     pub(super) transaction_id: Option<String>,
     pub(super) at: Time,
 }
 
 impl Posting {
-    /// Reads a posting of the wallet's answer. `Ok(None)` if it changes nothing that the ledger records.
+    /// Parses a posting from the wallet's response. Returns `Ok(None)` if it affects nothing that our
+    /// database records.
     pub(super) fn read(value: &Json, house: &[String]) -> Result<Option<Self>, String> {
         let text = |name: &str| value.get(name).and_then(Json::as_str);
         let invalid = |name: &str| format!("a posting of the wallet has no valid {name}: {value}");
         let account = text("account").ok_or_else(|| invalid("account"))?;
-        // These move money between the available and the reserved part of one balance.
+        // Skip postings that only move money between the available and reserved parts of one balance.
         let is_reservation = matches!(text("type"), Some("hold" | "void" | "expire" | "send"));
         if is_reservation || !house.iter().any(|own| own == account) {
             return Ok(None);
         }
         let position = value.get("seq").and_then(Json::as_i64).ok_or_else(|| invalid("seq"))?;
         let code = text("currency").ok_or_else(|| invalid("currency"))?;
-        // A cluster may have assets outside ISO 4217, and any account can send them here.
+        // Skip assets outside ISO 4217. A cluster may have them, and anyone can send them to our accounts.
         let Some(currency) = Currency::from_code(code) else { return Ok(None) };
         let amount = text("amount").and_then(|text| Amount::parse_truncated(text).ok());
         Ok(Some(Self {
@@ -41,7 +42,8 @@ impl Posting {
             other: text("other_account").map(str::to_owned),
             amount: amount.ok_or_else(|| invalid("amount"))?,
             currency,
-            // The request that posts a hold has an id of its own. The ledger has that of the hold.
+            // Prefer the hold's id, which our database records. The request that posts a hold has a different
+            // id.
             transaction_id: text("hold_id").or(text("transaction_id")).map(str::to_owned),
             at: Time(value.get("time").and_then(Json::as_i64).unwrap_or_default()),
         }))
@@ -57,8 +59,8 @@ pub(super) struct Entry {
     pub(super) checkout: Option<String>,
 }
 
-/// What differs between a posting and the entries of its transfer; `None` if nothing does. A transfer with several legs has an entry for
-/// each of them.
+/// Compares a posting with its transfer's ledger entries, one per leg. Returns the expected amount and an
+/// explanation if they differ.
 pub(super) fn difference(posting: &Posting, entries: &[Entry]) -> Option<(Option<Amount>, &'static str)> {
     if entries.is_empty() {
         return Some((
@@ -98,7 +100,7 @@ pub(super) fn agrees(transfer: &Json, entries: &[Entry]) -> bool {
         && rest.values().all(|amount| amount.is_zero())
 }
 
-/// What an account owns in each currency of ISO 4217, reserved money included.
+/// Parses an account's balance in each ISO 4217 currency, including reserved money.
 pub(super) fn balances(account: &str, answer: &Json) -> Result<Vec<(Currency, Amount)>, String> {
     let balances =
         answer.get("balances").and_then(Json::as_array).ok_or("the wallet has answered without balances")?;

@@ -13,10 +13,10 @@ fn check_of(row: &Row) -> Result<Check, DatabaseError> {
     })
 }
 
-/// The state of an account's check. `None` if there was none.
+/// An account's current identity check, or `None` if it was never checked.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn load(connection: &mut Connection, account: &str) -> Result<Option<Check>, DatabaseError> {
     let row = connection.query_one(
         "SELECT level, changed_at, changed_by, reason FROM account_check WHERE account = $1",
@@ -25,10 +25,10 @@ pub fn load(connection: &mut Connection, account: &str) -> Result<Option<Check>,
     row.as_ref().map(check_of).transpose()
 }
 
-/// Changes the state of an account's check, and keeps who has decided it.
+/// Sets an account's verification level, and appends the change to the audit trail.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn change(connection: &mut Connection, account: &str, check: &Check) -> Result<(), DatabaseError> {
     let values = [
         account.into(),
@@ -50,10 +50,10 @@ pub fn change(connection: &mut Connection, account: &str, check: &Check) -> Resu
     Ok(())
 }
 
-/// What buyers have paid an account, or still may.
+/// The total of a seller's orders that are paid or may still be paid.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn received(
     connection: &mut Connection,
     account: &str,
@@ -66,10 +66,11 @@ pub fn received(
     Ok(amounts.into_iter().sum())
 }
 
-/// Why one of these sellers cannot receive its money, with the account. The answer holds until the transaction ends.
+/// Checks the sellers' verification limits, and returns the first account that would exceed its limit, with
+/// the reason. Locks keep the result valid until the transaction ends.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn refusal(
     connection: &mut Connection,
     limits: &Limits,
@@ -82,7 +83,8 @@ pub fn refusal(
         if check.as_ref().is_some_and(|check| check.level == Level::Full) {
             continue;
         }
-        // Concurrent checkouts would each see the total without the others. The set sorts the locks.
+        // Without the lock, concurrent checkouts could each pass and together exceed the limit. The sorted
+        // set gives a fixed lock order.
         connection.lock(&format!("limit\n{account}"))?;
         let more = sellers.iter().filter(|(seller, _)| *seller == account).map(|(_, amount)| *amount).sum();
         let received = received(connection, account, currency)?;
@@ -93,10 +95,10 @@ pub fn refusal(
     Ok(None)
 }
 
-/// Who has changed the state of an account's check, the newest last.
+/// The audit trail of an account's verification level, oldest first.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn changes(connection: &mut Connection, account: &str) -> Result<Vec<Check>, DatabaseError> {
     let rows = connection.query(
         "SELECT level, changed_at, changed_by, reason FROM account_check_change WHERE account = $1 ORDER BY change_id",

@@ -9,7 +9,7 @@ use crate::time::Time;
 pub(crate) const DEFAULT_PAGE_ENTRIES: u32 = 100;
 pub(crate) const MAX_PAGE_ENTRIES: u32 = 1000;
 
-/// Why there is no statement.
+/// Why a statement could not be produced.
 #[derive(Debug, thiserror::Error)]
 pub enum StatementError {
     /// A parameter is missing or wrong.
@@ -24,19 +24,20 @@ pub enum StatementError {
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Parameters {
-    /// The currency's code. It is needed unless the account has used exactly one.
+    /// The currency code. Required unless the account has used exactly one currency.
     pub currency: String,
     /// The first day.
     pub from: String,
     /// The last day.
     pub until: String,
-    /// The `next` of the previous page.
+    /// The cursor returned as `next` by the previous page.
     pub after: String,
-    /// Ledger entries on a page. Each becomes about one line.
+    /// The number of ledger entries per page. Each yields roughly one line.
     pub limit: String,
 }
 
-/// One query for each way in which an entry belongs to account `$1`. Each has an index, and no entry is in two of them.
+/// Expands to three queries for the entries of account `$1`: as the credit account, the debit account, and
+/// `on_behalf_of`. Each query has an index, and their results are disjoint.
 macro_rules! queries {
     ($columns:literal, $rest:literal) => {
         [
@@ -81,10 +82,10 @@ pub fn currencies(connection: &mut Connection, account: &str) -> Result<Vec<Curr
     Ok(found)
 }
 
-/// Which statement these parameters mean.
+/// Validates the parameters and fills in their defaults.
 ///
 /// # Errors
-/// A parameter is wrong, or a query fails.
+/// A parameter is invalid, or a query failed.
 pub fn request(
     connection: &mut Connection,
     account: &str,
@@ -114,15 +115,16 @@ pub fn request(
     Ok(Request::new(account, currency?, &parameters.from, &parameters.until, now.date())?)
 }
 
-/// Adds the entries of `[start, end)` to opening balances. The database sums them, so that few rows come back.
+/// Adds the entries of `[start, end)` to opening balances. The database sums them, so that few rows come
+/// back.
 fn totals(
     connection: &mut Connection,
     request: &Request,
     opening: Balances,
     [start, end]: [Time; 2],
 ) -> Result<Totals, DatabaseError> {
-    // Amounts are decimal strings: those with the same number of decimals are summed as integers. SQLite and PostgreSQL have no
-    // common function that finds a character, so `ltrim` cuts off what precedes it.
+    // Amounts are decimal strings, so group them by their number of decimals and sum them as integers. SQLite
+    // and PostgreSQL share no function for finding a character, so `ltrim` strips what precedes it instead.
     let queries = queries!(
         "CASE WHEN entry_id LIKE '%/%'
               THEN substr(entry_id, 1, length(entry_id) - length(ltrim(entry_id, 'abcdefghijklmnopqrstuvwxyz0123456789-_')) + 1) ELSE '' END AS kind,
@@ -151,7 +153,8 @@ fn opening(connection: &mut Connection, request: &Request) -> Result<Balances, D
     Ok(totals(connection, request, Balances::default(), [Time(0), request.start])?.balances)
 }
 
-/// The first entries of `[start, end)`, sorted by time: at least `limit` if there are so many.
+/// The earliest entries in `[start, end)`, sorted by time. `limit` applies to each of three queries, so the
+/// result can be longer.
 fn entries(
     connection: &mut Connection,
     request: &Request,
@@ -182,8 +185,8 @@ fn entries(
     Ok(entries)
 }
 
-/// The lines of about `limit` entries from `start` on, and where the next ones start. A page never ends within a millisecond, so
-/// the entries of a transfer stay together.
+/// The statement lines for about `limit` entries from `start` on, and the start of the next page. Entries
+/// with the same timestamp are never split across pages, so a transfer's entries stay together.
 fn lines(
     connection: &mut Connection,
     request: &Request,

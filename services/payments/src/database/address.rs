@@ -1,5 +1,5 @@
-//! A `postgres://` URL, read as libpq reads it. The client library knows only some of the TLS parameters, so they are
-//! taken out here.
+//! Parses a `postgres://` URL the way libpq does. The client library supports only some of the TLS
+//! parameters, so they are extracted and handled here.
 
 use super::DatabaseError;
 use std::collections::BTreeMap;
@@ -10,7 +10,8 @@ use tokio_postgres::config::{LoadBalanceHosts, SslMode, TargetSessionAttrs};
 
 /// The limit for connecting to one host, unless `connect_timeout` sets another.
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Finds a dead server during a statement that may take minutes. The default is two hours.
+/// The TCP keepalive idle time, which detects a dead server during a long statement. The library's default is
+/// two hours.
 const KEEPALIVE: Duration = Duration::from_secs(30);
 
 /// The parameters that are handled here, and the environment variables that supply their defaults.
@@ -51,9 +52,9 @@ pub(super) struct TlsSettings {
 /// Where and how to connect.
 #[derive(Clone, Debug)]
 pub(super) struct Address {
-    /// One for each host, so that a silent host cannot use up the time of the next.
+    /// One configuration per host, so that an unresponsive host cannot use up the next host's timeout.
     pub(super) hosts: Vec<Config>,
-    /// What to try at each host, in this order.
+    /// The TLS modes to try at each host, in order.
     pub(super) modes: &'static [SslMode],
     pub(super) tls: TlsSettings,
 }
@@ -77,7 +78,7 @@ impl Address {
             PARAMETERS.iter().filter_map(|(name, variable)| Some((*name, environment(variable)?))).collect();
         let mut kept = Vec::new();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-            // Unlike in a form, `+` is no space.
+            // Escape `+`, which the form decoder would otherwise turn into a space.
             let escaped =
                 if pair == "ssl=true" { "sslmode=require".to_owned() } else { pair.replace('+', "%2B") };
             let (key, value) = form_urlencoded::parse(escaped.as_bytes()).next().unwrap_or_default();
@@ -108,7 +109,7 @@ fn configure(url: &str) -> Result<Config, DatabaseError> {
     if config.get_keepalives_idle() == Config::new().get_keepalives_idle() {
         config.keepalives_idle(KEEPALIVE);
     }
-    // Every command migrates the tables, so a standby is of no use.
+    // Require a writable server. Every command runs the migrations, which a standby cannot do.
     if config.get_target_session_attrs() == TargetSessionAttrs::Any {
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
     }
@@ -127,7 +128,8 @@ fn read_tls(
 ) -> Result<(&'static [SslMode], TlsSettings), DatabaseError> {
     let option = |name: &str| options.get(name).map(String::as_str);
     let default_file = |name: &str| Some(PathBuf::from(home?).join(".postgresql").join(name));
-    // A named file must exist. libpq ignores a missing one, so a typing error there turns verification off.
+    // An explicitly named file must exist. libpq ignores a missing one, which lets a typo silently disable
+    // verification.
     let file = |name: &str, default: &str| {
         option(name).map(PathBuf::from).or_else(|| default_file(default).filter(|path| path.exists()))
     };
@@ -145,7 +147,8 @@ fn read_tls(
     if option("gssencmode").is_some_and(|mode| !matches!(mode, "disable" | "prefer")) {
         return Err(invalid("gssencmode must be disable or prefer: use sslmode for encryption"));
     }
-    // Anyone can get a certificate from a public authority, so only the host name proves something.
+    // System roots require `verify-full`. Anyone can get a certificate from a public CA, so it proves nothing
+    // without the host name check.
     let roots = match (mode, file("sslrootcert", "root.crt").filter(|_| !is_system)) {
         ("verify-full", None) => Roots::System,
         _ if is_system => {

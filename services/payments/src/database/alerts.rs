@@ -1,4 +1,5 @@
-//! Money that needs a person, found outside a reconciliation. It is listed with the mismatches, and so raises their alert.
+//! Discrepancies that need manual attention and are found outside a reconciliation. They are stored as
+//! mismatches, so they trigger the same alert.
 
 use super::{Connection, DatabaseError};
 use crate::ids::uuid_of;
@@ -10,7 +11,7 @@ use crate::time::Time;
 pub(crate) enum Alert {
     /// A buyer has paid for a checkout that the database lacks.
     UnknownCheckout,
-    /// A refund has failed, and no seller takes its money back.
+    /// A refund failed, and its money cannot be returned to any seller.
     Unclaimed,
 }
 
@@ -33,7 +34,7 @@ impl Alert {
         }
     }
 
-    /// Lists it, once for each `cause`.
+    /// Records the alert as an open mismatch, once per checkout and `cause`.
     pub(crate) fn raise(
         self,
         connection: &mut Connection,
@@ -64,7 +65,7 @@ impl Alert {
         Ok(())
     }
 
-    /// Closes all of this kind for a checkout.
+    /// Closes a checkout's open alerts of this kind.
     pub(crate) fn close(
         self,
         connection: &mut Connection,

@@ -1,4 +1,4 @@
-//! Manual bookings in the database, with their ledger entries and what they do to their mismatches.
+//! Stores manual bookings with their ledger entries, and closes or reopens their mismatches.
 
 use super::ledger_entries::{self, LedgerEntry};
 use super::mismatches::{self, StoredMismatch};
@@ -94,11 +94,11 @@ fn next_id(mismatch: &str, earlier: &[Booking]) -> String {
     uuid_of(&["booking", mismatch, &earlier.len().to_string()])
 }
 
-/// Books a transfer that explains a mismatch, and closes the mismatch. A repeated request returns the first one's booking. Call it
-/// in a transaction.
+/// Books a transfer that resolves a mismatch, and closes the mismatch. Idempotent: a repeated request returns
+/// the original booking. Must be called in a transaction.
 ///
 /// # Errors
-/// The draft is not valid, the mismatch is unknown or closed, or the database has failed.
+/// The draft is invalid, the mismatch is unknown or closed, or the database failed.
 pub fn book(
     connection: &mut Connection,
     mismatch: &str,
@@ -126,11 +126,11 @@ pub fn book(
     Ok(booking)
 }
 
-/// Books the opposite of a booking. Its mismatch is open again once the wallet has confirmed that. A repeated request returns the
-/// first one's reversal. Call it in a transaction.
+/// Reverses a booking. Its mismatch reopens once the wallet confirms the reversal. Idempotent: a repeated
+/// request returns the original reversal. Must be called in a transaction.
 ///
 /// # Errors
-/// The booking is unknown or not in effect, or the database has failed.
+/// The booking is unknown or not in effect, or the database failed.
 pub fn reverse(
     connection: &mut Connection,
     id: &str,
@@ -254,10 +254,11 @@ fn add_entry(connection: &mut Connection, booking: &Booking, now: Time) -> Resul
     ledger_entries::book(connection, entry, now)
 }
 
-/// Stores what the wallet has done with a booking, or with another entry that belongs to no checkout. Several processes may report the same.
+/// Records the wallet's outcome for a manual booking, or for another entry that belongs to no checkout.
+/// Idempotent, because several processes may report the same outcome.
 ///
 /// # Errors
-/// The database has failed.
+/// A database operation failed.
 pub fn finish(
     connection: &mut Connection,
     transfer: &Transfer,
@@ -269,10 +270,10 @@ pub fn finish(
         return finish_correction(connection, transfer, outcome, now);
     };
     mismatches::lock(connection, &booking.mismatch)?;
-    // Another process may have finished it before this one had the lock.
+    // Reload under the lock, because another process may have finished the booking in the meantime.
     let booking = load(connection, id)?.unwrap_or(booking);
     let (status, rejection) = match (outcome, booking.status) {
-        // Even after another process's attempt was rejected: the money has moved.
+        // Success overrides a rejection of another process's attempt, because the money has moved.
         (Outcome::Done, BookingStatus::Pending | BookingStatus::Rejected) => {
             add_entry(connection, &booking, now)?;
             ledger_entries::confirm(connection, &entry_id(&booking), id, now)?;
@@ -299,7 +300,8 @@ pub fn finish(
     Ok(())
 }
 
-/// An entry that the wallet will never execute becomes a mismatch, so that finance can book it.
+/// Records the outcome for an entry that is not a manual booking. A final rejection turns the entry into a
+/// mismatch, so that finance can book it.
 fn finish_correction(
     connection: &mut Connection,
     transfer: &Transfer,

@@ -1,4 +1,7 @@
-//! Pay-ins in the database: create, load, store, and who works at which.
+//! Creates, loads, stores and leases checkouts.
+//!
+//! Loading locks the checkout's row. Storing derives ledger entries from the difference between the old and
+//! new state, in the same transaction, so the two cannot diverge.
 
 use super::ledger_entries::{self, LedgerEntry};
 use super::{Connection, DatabaseError, Row, Value, debtors, refunds};
@@ -8,12 +11,12 @@ use crate::pay_in::{Checkout, Commission, FailureCode, Held, Order, OrderStatus,
 use crate::time::Time;
 use std::time::Duration;
 
-/// What the shop says of a checkout. It never changes.
+/// The immutable details of the shop's checkout request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Details {
-    /// Who pays: JSON of the shop.
+    /// The shop's JSON description of the buyer.
     pub buyer_info: String,
-    /// Who sells: JSON of the shop.
+    /// The shop's JSON description of the seller.
     pub seller_info: String,
     /// A token of the provider, never a card number.
     pub credit_card_info: String,
@@ -25,10 +28,10 @@ pub struct Details {
     pub request_digest: String,
 }
 
-/// Adds a checkout. `false` if there is one with its id, or with the id of one of its orders.
+/// Inserts a checkout. Returns `false` if its id, or the id of one of its orders, already exists.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn create(
     connection: &mut Connection,
     checkout: &Checkout,
@@ -90,10 +93,10 @@ pub fn create(
     Ok(true)
 }
 
-/// Loads a checkout, and keeps other transactions from changing it until this one ends.
+/// Loads a checkout, and locks it until the transaction ends.
 ///
 /// # Errors
-/// The database refuses it, or a row has values that this program never wrote.
+/// A query failed, or a row has invalid values.
 pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Checkout>, DatabaseError> {
     let key = [id.into()];
     let event = connection.query_one(
@@ -176,10 +179,10 @@ fn session_of(row: &Row) -> Result<Session, DatabaseError> {
     })
 }
 
-/// Stores what has changed since the checkout was loaded, with the entries of the ledger that follow from it.
+/// Stores the changes from `before` to `after`, and books the resulting ledger entries.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn store(
     connection: &mut Connection,
     before: &Checkout,
@@ -266,7 +269,8 @@ fn store_order(connection: &mut Connection, checkout: &Checkout, order: &Order) 
     Ok(())
 }
 
-/// Adds the ledger's entries for an order: the provider owes the money, the seller and the marketplace have it.
+/// Books a paid order: debits the clearing account, and credits the seller, the held account and the
+/// marketplace.
 fn book(
     connection: &mut Connection,
     checkout: &Checkout,
@@ -324,11 +328,11 @@ fn store_session(connection: &mut Connection, id: &str, session: &Session) -> Re
     Ok(())
 }
 
-/// Takes checkouts that are due and that no other process works at. They are this process's until the lease ends.
-/// Those from before `unpaid_since` are taken only if they have a payment.
+/// Leases up to `most` due checkouts that no other process holds, and returns their ids. Checkouts created
+/// before `unpaid_since` are skipped unless they have a payment.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn claim(
     connection: &mut Connection,
     now: Time,
@@ -345,13 +349,13 @@ pub fn claim(
     )
 }
 
-/// Changes the end of the lease of checkout `$1` to `$2`.
+/// SQL that sets the lease expiry of checkout `$1` to `$2`.
 pub const LEASE: &str = "UPDATE payment_event SET leased_until = $2 WHERE checkout_id = $1";
 
-/// Changes the end of a lease: a later one, or now to release it.
+/// Sets a checkout's lease expiry. A time that has already been reached releases the lease.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn lease(connection: &mut Connection, id: &str, until: Time) -> Result<(), DatabaseError> {
     connection.execute(LEASE, &[id.into(), until.into()])?;
     Ok(())
@@ -362,18 +366,18 @@ pub fn lease(connection: &mut Connection, id: &str, until: Time) -> Result<(), D
 pub struct Summary {
     /// The checkout.
     pub id: String,
-    /// When it was sent.
+    /// When the checkout was created.
     pub created_at: Time,
     /// Whether all sellers have their money.
     pub is_done: bool,
-    /// Why it does not go on.
+    /// Why the checkout is dead-lettered, if it is.
     pub stopped: Option<String>,
 }
 
-/// The newest checkouts, or those that are stopped: the dead letters.
+/// Lists the newest checkouts, optionally only the dead-lettered ones.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn list(
     connection: &mut Connection,
     only_stopped: bool,
@@ -395,10 +399,11 @@ pub fn list(
     connection.query(sql, &[most.into()])?.iter().map(summary).collect()
 }
 
-/// The checkout that people mean by an id: its own, else that of an order, else one of the provider.
+/// Resolves an id to a checkout. It is tried as a checkout id, then as an order id, then as one of the
+/// provider's ids.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn find(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
     connection.value(
         "SELECT checkout_id, 'a' FROM payment_event WHERE checkout_id = $1
@@ -408,52 +413,52 @@ pub fn find(connection: &mut Connection, id: &str) -> Result<Option<String>, Dat
     )
 }
 
-/// The checkout of a payment order.
+/// The id of the checkout that contains a payment order.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn of_order(connection: &mut Connection, order: &str) -> Result<Option<String>, DatabaseError> {
     connection.value("SELECT checkout_id FROM payment_order WHERE payment_order_id = $1", &[order.into()])
 }
 
-/// The checkout of a payment, by the provider's id.
+/// The checkout id for the provider's payment id.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn of_payment(connection: &mut Connection, payment: &str) -> Result<Option<String>, DatabaseError> {
     connection.value("SELECT checkout_id FROM hosted_session WHERE provider_payment = $1", &[payment.into()])
 }
 
-/// Who has sent a checkout. `None` if there is no such checkout, or if it is older than schema 3.
+/// The caller that created a checkout. `None` if the checkout is unknown or predates schema 3.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn caller(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
     connection.value("SELECT caller FROM payment_event WHERE checkout_id = $1", &[id.into()])
 }
 
-/// A page of a caller's checkouts, or of all, the newest first.
+/// The filters and cursor for one page of checkouts, listed newest first.
 #[derive(Clone, Debug, Default)]
 pub struct Page {
-    /// Whose; without one, those of all callers.
+    /// The caller whose checkouts to list, or `None` for all callers.
     pub caller: Option<String>,
-    /// The last checkout of the page before.
+    /// The cursor: the id of the previous page's last checkout.
     pub before: Option<String>,
     /// `OPEN`, `PAID` or `FAILED`.
     pub status: Option<String>,
-    /// How many at the most.
+    /// The maximum number of results.
     pub limit: u32,
 }
 
-/// The ids on a page.
+/// The checkout ids on one page.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn page(connection: &mut Connection, page: &Page) -> Result<Vec<String>, DatabaseError> {
     let text = |text: &Option<String>| Value::from(text.clone().unwrap_or_default());
     let before = connection
         .value("SELECT created_at FROM payment_event WHERE checkout_id = $1", &[text(&page.before)])?;
-    // A letter sorts after every time.
+    // Without a cursor, use a sentinel that sorts after every timestamp string.
     let before = before.unwrap_or_else(|| "end".to_owned());
     connection.column(
         "SELECT checkout_id FROM payment_event e WHERE ($1 = '' OR caller = $1 OR caller IS NULL)
@@ -465,10 +470,10 @@ pub fn page(connection: &mut Connection, page: &Page) -> Result<Vec<String>, Dat
     )
 }
 
-/// A seller's unpaid checkouts that were sent, and had their last page opened, before a time. The oldest come first.
+/// A seller's unpaid checkouts whose creation and latest session both predate `before`, oldest first.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn unpaid(
     connection: &mut Connection,
     seller: &str,
@@ -485,32 +490,33 @@ pub fn unpaid(
     )
 }
 
-/// The hash of the request that made a checkout. No other transaction creates it until this one ends.
+/// The hash of the request that created a checkout. Also locks the id, so no other transaction can create the
+/// checkout until this one ends.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn digest_of(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
     connection.lock(&format!("checkout\n{id}"))?;
     connection.value("SELECT request_digest FROM payment_event WHERE checkout_id = $1", &[id.into()])
 }
 
-/// Numbers for alerts.
+/// Counts of outstanding work, for metrics and alerts.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Backlog {
-    /// What waits for an operator.
+    /// The number of dead-lettered items.
     pub stopped: i64,
-    /// What should have gone on.
+    /// The number of items whose next step is due.
     pub due: i64,
-    /// When the oldest of them should have.
+    /// The earliest due time among the due items.
     pub oldest: Option<Time>,
     /// Disputes that wait for evidence.
     pub evidence_due: i64,
 }
 
-/// Counts what waits: payments, pay-outs, disputes and debts.
+/// Counts the due and dead-lettered payments, pay-outs, disputes and debts.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn backlog(connection: &mut Connection, now: Time) -> Result<Backlog, DatabaseError> {
     let stopped = connection.count(
         "SELECT COUNT(*) FROM (SELECT stopped FROM payment_event UNION ALL SELECT stopped FROM pay_out UNION ALL

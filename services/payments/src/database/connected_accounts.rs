@@ -1,4 +1,5 @@
-//! Which account at the provider belongs to which seller. Its state is not stored: the provider is asked for it.
+//! Maps sellers to their connected accounts at the provider. An account's state is not stored, but fetched
+//! from the provider when needed.
 
 use super::{Connection, DatabaseError};
 use crate::provider::ConnectedAccount;
@@ -6,24 +7,24 @@ use crate::provider::ConnectedAccount;
 /// The provider's id of a seller's connected account.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn token_of(connection: &mut Connection, account: &str) -> Result<Option<String>, DatabaseError> {
     connection.value("SELECT provider_token FROM connected_account WHERE account = $1", &[account.into()])
 }
 
-/// The generation of the connected account that would replace a seller's present one.
+/// The generation number for a seller's next connected account. Zero if the seller has none yet.
 ///
 /// # Errors
-/// The database rejects it.
+/// A database operation failed.
 pub fn next_generation(connection: &mut Connection, account: &str) -> Result<u32, DatabaseError> {
     let sql = "SELECT generation + 1 FROM connected_account WHERE account = $1";
     Ok(connection.value(sql, &[account.into()])?.unwrap_or_default())
 }
 
-/// The seller whose connected account has this id, and the caller who onboarded it.
+/// The seller who owns the connected account `token`, and the caller that onboarded the seller.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn owner_of(
     connection: &mut Connection,
     token: &str,
@@ -35,11 +36,13 @@ pub fn owner_of(
     row.map(|row| Ok((row.get("account")?, row.get("caller")?))).transpose()
 }
 
-/// Keeps a connected account that this installation created. The latest generation counts. A lost answer may have left a
-/// seller with two of it: the first one whose form was finished counts, and until then the first one known.
+/// Records a connected account that this installation created. The highest generation wins.
+///
+/// A lost response can leave a seller with two accounts of the same generation. The first to complete
+/// onboarding then wins, and until then the first one recorded.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn keep(connection: &mut Connection, connected: &ConnectedAccount) -> Result<(), DatabaseError> {
     let Some(account) = &connected.account else { return Ok(()) };
     connection.execute(
@@ -52,10 +55,10 @@ pub fn keep(connection: &mut Connection, connected: &ConnectedAccount) -> Result
     Ok(())
 }
 
-/// Notes who has onboarded a seller, if it is not known.
+/// Records the caller that onboarded a seller, unless one is already recorded.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn assign(connection: &mut Connection, account: &str, caller: &str) -> Result<(), DatabaseError> {
     let sql = "UPDATE connected_account SET caller = $2 WHERE account = $1 AND caller IS NULL";
     connection.execute(sql, &[account.into(), caller.into()])?;

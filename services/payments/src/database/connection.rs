@@ -1,5 +1,7 @@
-//! One way to speak to SQLite and PostgreSQL. Both take the same SQL, with parameters `$1`, `$2`, ...; what differs is
-//! replaced: `{serial}` in tables, `{lock}` behind a query whose rows are going to change.
+//! A common interface to SQLite and PostgreSQL. Both run the same SQL, with parameters `$1`, `$2`, ...
+//!
+//! Two placeholders cover the differences: `{serial}` declares an auto-increment primary key, and `{lock}` at
+//! the end of a query locks its rows for update.
 
 use super::DatabaseError;
 use super::postgres::PostgresConnection;
@@ -9,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a statement waits for another process that writes.
+/// How long a SQLite statement waits for another process's write lock.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
 const STATEMENT_CACHE: usize = 128;
 
@@ -18,9 +20,9 @@ const STATEMENT_CACHE: usize = 128;
 pub enum Value {
     /// No value.
     Null,
-    /// A text.
+    /// A string.
     Text(String),
-    /// A whole number.
+    /// An integer.
     Integer(i64),
     /// True or false.
     Boolean(bool),
@@ -76,9 +78,9 @@ impl<T: Into<Value>> From<Option<T>> for Value {
 
 /// A connection to a database.
 pub enum Connection {
-    /// A file on this host.
+    /// A local SQLite file.
     Sqlite(rusqlite::Connection),
-    /// A server.
+    /// A PostgreSQL server.
     Postgres(Box<PostgresConnection>),
 }
 
@@ -106,14 +108,14 @@ impl Connection {
         let connection = rusqlite::Connection::open(Path::new(address))?;
         connection.busy_timeout(BUSY_TIMEOUT)?;
         connection.set_prepared_statement_cache_capacity(STATEMENT_CACHE);
-        // FULL: a payment that was accepted is still there after a power cut.
+        // `synchronous = FULL` makes an accepted payment survive a power cut.
         connection.execute_batch(
             "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA foreign_keys = ON;",
         )?;
         Ok(Self::Sqlite(connection))
     }
 
-    /// Whether it is a file.
+    /// Whether this is a SQLite connection.
     #[must_use]
     pub fn is_sqlite(&self) -> bool {
         matches!(self, Self::Sqlite(_))
@@ -128,10 +130,10 @@ impl Connection {
         }
     }
 
-    /// Limits how long a statement may take on PostgreSQL, and a pause between two statements of a transaction.
+    /// Sets PostgreSQL's statement timeout and idle-in-transaction timeout. Has no effect on SQLite.
     ///
-    /// The default is ten minutes. In [`Database::run`](super::Database::run) it is 15 seconds, and a change lasts until
-    /// the work ends.
+    /// The default is ten minutes. Inside [`Database::run`](super::Database::run) it is 15 seconds, and a
+    /// change lasts until that job ends.
     ///
     /// # Errors
     /// The current transaction has failed.
@@ -153,7 +155,7 @@ impl Connection {
     /// Executes statements without parameters.
     ///
     /// # Errors
-    /// The database refuses one of them.
+    /// A statement failed.
     pub fn batch(&mut self, sql: &str) -> Result<(), DatabaseError> {
         let sql = self.dialect(sql);
         match self {
@@ -165,7 +167,7 @@ impl Connection {
     /// Executes a statement and returns the number of changed rows.
     ///
     /// # Errors
-    /// The database refuses it.
+    /// The statement failed.
     pub fn execute(&mut self, sql: &'static str, parameters: &[Value]) -> Result<u64, DatabaseError> {
         match self {
             Self::Sqlite(connection) => {
@@ -181,7 +183,7 @@ impl Connection {
     /// Returns the rows of a query.
     ///
     /// # Errors
-    /// The database refuses it.
+    /// The query failed.
     pub fn query(&mut self, sql: &'static str, parameters: &[Value]) -> Result<Vec<Row>, DatabaseError> {
         match self {
             Self::Sqlite(connection) => {
@@ -200,10 +202,10 @@ impl Connection {
         }
     }
 
-    /// The only row of a query, if there is one.
+    /// Returns the first row of a query, if any.
     ///
     /// # Errors
-    /// The database refuses it.
+    /// The query failed.
     pub fn query_one(
         &mut self,
         sql: &'static str,
@@ -244,15 +246,15 @@ impl Connection {
         Ok(self.value(sql, parameters)?.unwrap_or_default())
     }
 
-    /// Waits until no other transaction holds the lock with this name, and holds it until this one ends.
+    /// Acquires a named advisory lock, which is held until the transaction ends.
     ///
-    /// Take it before a read that decides a write where `{lock}` cannot help: the row may not exist yet, or the rule spans
-    /// many rows. Take several locks in a fixed order.
+    /// Use it to guard a check-then-write that a row lock (`{lock}`) cannot cover, because the row may not
+    /// exist yet or the check spans many rows. Acquire multiple locks in a fixed order.
     ///
     /// # Errors
-    /// The wait exceeds the time limit, or would never end.
+    /// The wait timed out or would deadlock.
     pub fn lock(&mut self, name: &str) -> Result<(), DatabaseError> {
-        // A SQLite file has one writer at a time.
+        // SQLite needs no lock, because it allows only one writer at a time.
         if !self.is_sqlite() {
             let sql = "SELECT CAST(pg_advisory_xact_lock(hashtextextended($1, 7061796)) AS TEXT)";
             self.query(sql, &[name.into()])?;
@@ -260,16 +262,17 @@ impl Connection {
         Ok(())
     }
 
-    /// Runs work in a transaction. An error undoes all of it.
+    /// Runs `work` in a transaction, which is rolled back on error.
     ///
     /// # Errors
-    /// Those of the work, or the transaction cannot be committed.
+    /// `work` failed, or the transaction could not be started or committed.
     pub fn transaction<T, E: From<DatabaseError>>(
         &mut self,
         work: impl FnOnce(&mut Self) -> Result<T, E>,
     ) -> Result<T, E> {
         match self {
-            // With the lock from the beginning: two processes that read first could both not write.
+            // Take the write lock up front. Two processes that both read first could fail to upgrade to
+            // writing.
             Self::Sqlite(connection) => {
                 connection.execute_batch("BEGIN IMMEDIATE").map_err(DatabaseError::from)?;
             }
@@ -284,7 +287,7 @@ impl Connection {
         });
         if result.is_err() {
             match self {
-                // Fails if SQLite has rolled back already.
+                // Ignore the error, since SQLite may have rolled back already.
                 Self::Sqlite(_) => drop(self.batch("ROLLBACK")),
                 Self::Postgres(connection) => connection.roll_back(),
             }
@@ -300,7 +303,7 @@ fn bind<'a>(
 ) -> Result<rusqlite::CachedStatement<'a>, DatabaseError> {
     let mut statement = connection.prepare_cached(&sql.replace("{lock}", ""))?;
     for (index, value) in parameters.iter().enumerate() {
-        // SQLite numbers parameters by their first use.
+        // SQLite treats `$N` as a name and numbers parameters by first use, so look up the index.
         let Some(at) = statement.parameter_index(&format!("${}", index + 1))? else { continue };
         match value {
             Value::Null => statement.raw_bind_parameter(at, rusqlite::types::Null)?,

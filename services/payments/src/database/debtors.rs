@@ -21,10 +21,10 @@ fn debtor_of(row: &Row) -> Result<Debtor, DatabaseError> {
     })
 }
 
-/// Loads what an account owes, and keeps other transactions from changing it until this one ends.
+/// Loads an account's debt, and locks the row until the transaction ends.
 ///
 /// # Errors
-/// The database refuses it, or the row has values that this program never wrote.
+/// The query failed, or the row has invalid values.
 pub fn load(
     connection: &mut Connection,
     account: &str,
@@ -39,10 +39,10 @@ pub fn load(
     row.as_ref().map(debtor_of).transpose()
 }
 
-/// Stores it, with the entries of the ledger for what was collected and written off.
+/// Stores a debtor, and books ledger entries for what was collected or written off since `before`.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn store(
     connection: &mut Connection,
     before: &Debtor,
@@ -101,10 +101,10 @@ pub fn store(
     ledger_entries::book(connection, entry, now)
 }
 
-/// Adds to what an account owes.
+/// Adds to an account's debt.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn add(
     connection: &mut Connection,
     account: &str,
@@ -126,7 +126,7 @@ pub fn add(
     store(connection, &before, &after, now)
 }
 
-/// The account has received money: its debts are collected now.
+/// Makes an account's debts due for collection now. Called when the account receives money.
 pub(super) fn wake(connection: &mut Connection, account: &str, now: Time) -> Result<(), DatabaseError> {
     connection.execute(
         "UPDATE debtor SET due_at = $2, failures = $3 WHERE account = $1 AND due_at > $2",
@@ -135,10 +135,10 @@ pub(super) fn wake(connection: &mut Connection, account: &str, now: Time) -> Res
     Ok(())
 }
 
-/// All accounts that owe money, the oldest debts first.
+/// All accounts that owe money, oldest debt first.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn list(connection: &mut Connection) -> Result<Vec<Debtor>, DatabaseError> {
     let rows = connection.query(
         "SELECT account, currency, owed, since, collections, written_off, write_off, write_off_reason, failures, due_at, stopped
@@ -149,10 +149,10 @@ pub fn list(connection: &mut Connection) -> Result<Vec<Debtor>, DatabaseError> {
     Ok(all.into_iter().filter(Debtor::is_in_debt).collect())
 }
 
-/// What one account owes, in each currency.
+/// An account's outstanding debts, one per currency.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn of_account(connection: &mut Connection, account: &str) -> Result<Vec<Debtor>, DatabaseError> {
     let rows = connection.query(
         "SELECT account, currency, owed, since, collections, written_off, write_off, write_off_reason, failures, due_at, stopped

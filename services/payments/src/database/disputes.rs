@@ -9,10 +9,10 @@ use crate::money::Amount;
 use crate::pay_in::Order;
 use crate::time::Time;
 
-/// Adds a dispute that the provider has reported. `false` if it is known.
+/// Inserts a dispute that the provider reported. Returns `false` if it already exists.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn create(connection: &mut Connection, dispute: &Dispute) -> Result<bool, DatabaseError> {
     let added = connection.execute(
         "INSERT INTO dispute (dispute_id, provider_payment, amount, currency, dispute_status, reason, searches, created_at, failures, leased_until,
@@ -31,10 +31,10 @@ pub fn create(connection: &mut Connection, dispute: &Dispute) -> Result<bool, Da
     Ok(added > 0)
 }
 
-/// Loads a dispute, and keeps other transactions from changing it until this one ends.
+/// Loads a dispute, and locks it until the transaction ends.
 ///
 /// # Errors
-/// The database refuses it, or a row has values that this program never wrote.
+/// A query failed, or a row has invalid values.
 pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Dispute>, DatabaseError> {
     let key = [id.into()];
     let row = connection.query_one(
@@ -114,10 +114,10 @@ fn store_transactions(connection: &mut Connection, dispute: &Dispute) -> Result<
     Ok(())
 }
 
-/// Stores what has changed since it was loaded, with the debts and the entries of the ledger that follow from it.
+/// Stores the changes from `before` to `after`, and books the resulting debts and ledger entries.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn store(
     connection: &mut Connection,
     before: &Dispute,
@@ -192,10 +192,10 @@ pub fn store(
     Ok(())
 }
 
-/// The debit account, the credit account, the amount and the reason. An amount below zero goes the other way.
+/// A ledger entry as (debit account, credit account, amount, reason). A negative amount swaps the accounts.
 type Entry<'a> = (&'a str, &'a str, Amount, &'a str);
 
-/// Books the step in which a part has paid, or the one in which the rest became a debt.
+/// Books the step that a part just completed: `take` (the debit) or `settle` (the fee and the shortfall).
 fn book_withdrawal(
     connection: &mut Connection,
     dispute: &Dispute,
@@ -217,12 +217,14 @@ fn book_withdrawal(
     book(connection, dispute, part, step, entries, now)
 }
 
-/// The account that gets or pays a change. What a seller is to pay becomes a debt, which is collected at once as far as it has money.
+/// The account to book an adjustment against. An extra charge to a seller goes to the debts account, and is
+/// collected immediately as far as the seller's balance allows.
 pub(crate) fn account_for(part: &Part, change: Cost) -> &str {
     if change.total().is_negative() && !part.is_unowned() { DEBTS } else { &part.account }
 }
 
-/// Books what a part got or paid for a later transaction of the provider, or for an assignment.
+/// Books the adjustment of a part after a later provider transaction, or after staff assigned the dispute to
+/// an order.
 fn book_change(
     connection: &mut Connection,
     dispute: &Dispute,
@@ -274,10 +276,11 @@ fn book(
     Ok(())
 }
 
-/// The checkout of a payment, and who pays for the dispute. An order that it is `about` pays the fee, and as much as it has of the payment.
+/// Finds the disputed payment's checkout and computes who bears the dispute. If `about` names an order, that
+/// order bears the whole fee, and the amount up to its share of the payment.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn locate(
     connection: &mut Connection,
     dispute: &Dispute,
@@ -309,10 +312,10 @@ pub fn locate(
     Ok(Some((id, parts)))
 }
 
-/// Disputes, the newest first, or only those that the provider can still decide.
+/// Lists the newest disputes, optionally only the undecided ones.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn list(connection: &mut Connection, only_open: bool, most: u32) -> Result<Vec<Dispute>, DatabaseError> {
     let sql = if only_open {
         "SELECT dispute_id FROM dispute WHERE dispute_status IN ('INQUIRY', 'EVIDENCE_DUE', 'UNDER_REVIEW') ORDER BY created_at DESC LIMIT $1"
@@ -327,10 +330,10 @@ pub fn list(connection: &mut Connection, only_open: bool, most: u32) -> Result<V
     Ok(found)
 }
 
-/// Whether a buyer's bank has taken money of this checkout back, or may still do so.
+/// Whether the checkout has a chargeback that is undecided or lost. Inquiries do not count.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn is_disputed(connection: &mut Connection, checkout: &str) -> Result<bool, DatabaseError> {
     Ok(connection.count(
         "SELECT COUNT(*) FROM dispute WHERE checkout_id = $1 AND dispute_status IN ('EVIDENCE_DUE', 'UNDER_REVIEW', 'LOST')",

@@ -1,12 +1,14 @@
-//! What distinguishes this installation from others.
+//! This installation's identity: the mark that tags its objects at the provider, and the key that signs
+//! buyers' links.
 
 use super::{Connection, DatabaseError};
 use crate::ids::uuid_of;
 use crate::links::Links;
 use crate::time::Time;
 
-/// The mark of this installation at a provider, and its links for buyers. The first mark is derived from the service's address, so
-/// that a database that is restored from any backup gets the same one; it stays when the address changes.
+/// Loads or creates this installation's mark and link key. The mark is initially derived from the service's
+/// URL, so a database restored from any backup gets the same one. Once stored, it is kept even if the URL
+/// changes.
 pub(crate) fn load(
     connection: &mut Connection,
     provider: &str,

@@ -1,4 +1,5 @@
-//! The table `ledger_entry`: a debit and a credit for each transfer.
+//! The `ledger_entry` table: the service's own double-entry record of its wallet transfers. Entry ids are
+//! derived, so booking is idempotent. An entry is unconfirmed until the wallet has executed it.
 
 use super::{Connection, DatabaseError, Row};
 use crate::money::{Amount, Currency};
@@ -7,12 +8,13 @@ use crate::time::Time;
 /// Money that goes from one account to another.
 #[derive(Clone, Debug)]
 pub(super) struct LedgerEntry<'a> {
-    /// Its id, computed from the cause: a repeated one is the same.
+    /// The entry id. It is derived from what caused the entry, so a duplicate has the same id.
     pub(super) id: String,
-    /// The checkout. Without one and without `confirmed_at`, the executor sends it to the wallet.
+    /// The checkout id. If both this and `confirmed_at` are `None`, the executor sends the entry to the
+    /// wallet as a standalone transfer.
     pub(super) checkout: Option<&'a str>,
-    /// The seller whose sale, refund or dispute it is part of. It is on that seller's statement even if it moves money between other
-    /// accounts, as a commission does.
+    /// The seller whose sale, refund or dispute it is part of. It is on that seller's statement even if it
+    /// moves money between other accounts, as a commission does.
     pub(super) seller: Option<&'a str>,
     /// The account that pays.
     pub(super) debit: &'a str,
@@ -21,13 +23,13 @@ pub(super) struct LedgerEntry<'a> {
     pub(super) amount: Amount,
     pub(super) currency: Currency,
     pub(super) reason: &'a str,
-    /// The wallet's id, if it is known yet.
+    /// The transfer's id in the wallet, if known yet.
     pub(super) transaction_id: Option<String>,
-    /// When the wallet has done it.
+    /// When the wallet confirmed the transfer.
     pub(super) confirmed_at: Option<Time>,
 }
 
-/// Adds an entry, if it is not there. One without an amount is none.
+/// Inserts an entry, unless its id already exists or its amount is zero.
 pub(super) fn book(
     connection: &mut Connection,
     entry: LedgerEntry<'_>,
@@ -56,7 +58,7 @@ pub(super) fn book(
     Ok(())
 }
 
-/// Marks an entry as done by the wallet.
+/// Marks an entry as confirmed by the wallet.
 pub(super) fn confirm(
     connection: &mut Connection,
     id: &str,
@@ -70,25 +72,25 @@ pub(super) fn confirm(
     Ok(())
 }
 
-/// Removes entries that were never confirmed, since the wallet has another amount.
+/// Deletes an unconfirmed entry, for a transfer that the wallet rejected or executed with a different amount.
 pub(super) fn withdraw(connection: &mut Connection, id: &str) -> Result<(), DatabaseError> {
     connection
         .execute("DELETE FROM ledger_entry WHERE entry_id = $1 AND confirmed_at IS NULL", &[id.into()])?;
     Ok(())
 }
 
-/// Keeps other transactions from deciding what an account gets at once, until this one ends.
+/// Takes the lock that serializes hold-back decisions for `account`, until the transaction ends.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn lock_sales(connection: &mut Connection, account: &str) -> Result<(), DatabaseError> {
     connection.lock(&format!("sales\n{account}"))
 }
 
-/// What an account has received from buyers since a time and has not returned, and when it has the last of it.
+/// An account's proceeds after `since`, net of their refunds and disputes, and the time of the latest credit.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn recent_sales(
     connection: &mut Connection,
     account: &str,
@@ -111,7 +113,8 @@ pub fn recent_sales(
         *left.entry(row.get("checkout_id")?).or_default() += row.get::<Amount>("amount")?;
     }
     for row in &returned {
-        // Refunds and disputes of older payments take other money.
+        // Subtract only debits for these recent checkouts. Refunds and disputes of older payments do not
+        // reduce recent sales.
         if let Some(left) = left.get_mut(&row.get::<String>("checkout_id")?) {
             *left = (*left - row.get::<Amount>("amount")?).max(Amount::ZERO);
         }

@@ -1,12 +1,12 @@
-//! The tables of every version. A database of any earlier version is brought to the present one when it is opened.
+//! Schema migrations. A database with any earlier schema version is upgraded when it is opened.
 
 use super::{Connection, DatabaseError, Value};
 use std::time::Duration;
 
-/// A migration may rewrite the largest table.
+/// The statement timeout for migrations, which may have to rewrite the largest table.
 const TIME_LIMIT: Duration = Duration::from_secs(6 * 3600);
 
-/// What each version adds. Released entries never change.
+/// The SQL for each schema version. A released migration must never change.
 pub const MIGRATIONS: [&str; 6] = [
     include_str!("1.sql"),
     include_str!("2.sql"),
@@ -20,22 +20,22 @@ pub const MIGRATIONS: [&str; 6] = [
     include_str!("6.sql"),
 ];
 
-/// Brings the tables to the present version, in one transaction.
+/// Upgrades the schema to the current version, in one transaction.
 ///
 /// # Errors
-/// The database refuses a statement, or belongs to a later release.
+/// A statement failed, or the schema is from a later release.
 pub fn migrate(connection: &mut Connection) -> Result<(), DatabaseError> {
     migrate_to(connection, MIGRATIONS.len())
 }
 
-/// Brings the tables to this version.
+/// Upgrades the schema to `version`.
 ///
 /// # Errors
-/// As [`migrate`].
+/// As for [`migrate`].
 pub fn migrate_to(connection: &mut Connection, version: usize) -> Result<(), DatabaseError> {
     connection.transaction(|connection| {
         if !connection.is_sqlite() {
-            // Several instances may start at once. The number means this purpose only.
+            // Serialize instances that start concurrently. This advisory lock key is reserved for migrations.
             connection.batch("SELECT pg_advisory_xact_lock(7061796)")?;
         }
         connection.batch("CREATE TABLE IF NOT EXISTS schema_version (version BIGINT PRIMARY KEY)")?;

@@ -1,4 +1,4 @@
-//! Mismatches as finance sees them: by their stored ids, a page at a time.
+//! Loads stored mismatches for the finance team, by id or a page at a time.
 
 use super::{Connection, DatabaseError, Row};
 use crate::money::{Amount, Currency};
@@ -9,17 +9,17 @@ use crate::time::Time;
 /// A row of the table `mismatch`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredMismatch {
-    /// The id by which people book or close it.
+    /// The id that staff use to book or close the mismatch.
     pub id: String,
     /// What is wrong.
     pub class: Class,
-    /// The name of its disposition.
+    /// The name of the disposition, which says how the mismatch is to be handled.
     pub disposition: String,
     /// The day of the movement.
     pub date: String,
-    /// What the file calls the movement.
+    /// The movement's reference in the statement.
     pub reference: String,
-    /// The entry of the ledger that it belongs to.
+    /// The id of the related ledger entry, if any.
     pub known: Option<String>,
     /// The currency of the amounts.
     pub currency: Currency,
@@ -29,7 +29,7 @@ pub struct StoredMismatch {
     pub in_file: Option<Amount>,
     /// The account and the name of the statement.
     pub statement: String,
-    /// What is known, including why the wallet rejected the last booking.
+    /// A description of the mismatch, including the wallet's reason if it rejected the last booking.
     pub explanation: String,
     /// When it was found.
     pub found_at: Time,
@@ -110,10 +110,10 @@ pub(super) fn reopen(connection: &mut Connection, id: &str) -> Result<(), Databa
     Ok(())
 }
 
-/// Whether a bank wrote the statement that a mismatch names, and not the provider. `None` if it is not known.
+/// Whether the named statement came from a bank rather than the provider. `None` if the statement is unknown.
 ///
 /// # Errors
-/// The query fails.
+/// A database operation failed.
 pub fn is_of_bank(connection: &mut Connection, statement: &str) -> Result<Option<bool>, DatabaseError> {
     let format = connection.value::<String>(
         "SELECT format FROM statement WHERE account || ' ' || statement_name = $1 LIMIT 1",

@@ -1,4 +1,5 @@
-//! Pay-outs, refunds and disputes as staff look for them. States are read by their names, and nothing is locked.
+//! Read-only queries on pay-outs, refunds and disputes (collectively, movements) for the staff pages. States
+//! are returned as their stored names, and no rows are locked.
 
 use super::search::{Search, amount_texts, seller_list};
 use super::{Connection, DatabaseError, Row, Value};
@@ -6,14 +7,14 @@ use crate::account_statement::subject_of;
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 
-/// A way in which money leaves.
+/// The type of an outgoing movement of money.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// To a seller's bank or connected account.
+    /// A pay-out to a bank or a connected account.
     PayOut,
-    /// Back to the buyer.
+    /// A refund to the buyer.
     Refund,
-    /// Taken back by the buyer's bank.
+    /// A chargeback by the buyer's bank.
     Dispute,
 }
 
@@ -22,39 +23,40 @@ impl Kind {
     pub const ALL: [Self; 3] = [Self::PayOut, Self::Refund, Self::Dispute];
 }
 
-/// What one account pays of a dispute.
+/// One account's share of a dispute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Share {
     /// The account.
     pub account: String,
     /// The order.
     pub order: String,
-    /// Its part of the disputed amount.
+    /// The account's share of the disputed amount.
     pub amount: Amount,
-    /// Its part of the fee.
+    /// The account's share of the fee.
     pub fee: Amount,
-    /// The name of its state.
+    /// The stored name of the share's state.
     pub state: String,
 }
 
 /// A pay-out, a refund or a dispute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Movement {
-    /// Which of them.
+    /// Whether this is a pay-out, a refund or a dispute.
     pub kind: Kind,
-    /// Unique within the kind. For a refund: the checkout, a slash, and the refund's number.
+    /// A key that is unique within the kind. For a refund it is `CHECKOUT/NUMBER`.
     pub key: String,
-    /// The id that the shop or the provider has given it.
+    /// The id assigned by the shop or the provider.
     pub id: String,
-    /// When it began.
+    /// When the movement was created.
     pub created_at: Time,
     /// The amount. `None` for a refund of a whole payment whose amount the provider has not reported.
     pub amount: Option<Amount>,
     /// The currency.
     pub currency: Currency,
-    /// The name of its state.
+    /// The stored name of the movement's status.
     pub status: String,
-    /// The accounts that it concerns. None for a refund of money that no seller had, or a dispute of an unknown payment.
+    /// The sellers' accounts involved. Empty for a refund of money that no seller received, or a dispute of
+    /// an unknown payment.
     pub accounts: Vec<String>,
     /// The checkout.
     pub checkout: Option<String>,
@@ -64,32 +66,32 @@ pub struct Movement {
     pub provider_id: Option<String>,
     /// Why it was made, or why it failed.
     pub reason: Option<String>,
-    /// Why it waits for a decision.
+    /// Why the movement is dead-lettered, if it is.
     pub stopped: Option<String>,
     /// Where a pay-out goes.
     pub destination: Option<String>,
     /// The fee of a dispute.
     pub fee: Option<Amount>,
-    /// Until when the provider takes evidence for a dispute.
+    /// The deadline for submitting evidence in a dispute.
     pub evidence_due: Option<Time>,
     /// Who pays a dispute.
     pub shares: Vec<Share>,
     /// Why a refund has failed.
     pub failure: Option<String>,
-    /// What was taken back of a pay-out to a connected account.
+    /// How much of a pay-out to a connected account was reversed.
     pub reversed: Option<Amount>,
 }
 
 /// Money that is taken back from a connected account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reversal {
-    /// The id that the shop or the provider has given it.
+    /// The id assigned by the shop or the provider.
     pub id: String,
-    /// When it began.
+    /// When the reversal was requested or first reported.
     pub created_at: Time,
     /// The amount.
     pub amount: Amount,
-    /// The name of its state.
+    /// The stored name of the reversal's state.
     pub status: String,
     /// The provider's id.
     pub provider_id: Option<String>,
@@ -97,7 +99,8 @@ pub struct Reversal {
     pub failure: Option<String>,
 }
 
-/// The query of one kind. `$rows` has the same columns for each kind; `$accounts` selects the accounts of its row `m`.
+/// Builds the search query for one kind of movement. `$rows` must yield the same columns for every kind.
+/// `$accounts` selects the accounts of the outer row `m`.
 macro_rules! query {
     ($rows:literal, $accounts:literal) => {
         concat!(
@@ -111,7 +114,8 @@ macro_rules! query {
     };
 }
 
-/// The queries of one kind: for a search, and for the rows that `$by_key` selects by `$1`.
+/// Builds both queries for one kind of movement: the search, and a lookup with the condition `$by_key` on
+/// `$1`.
 macro_rules! queries {
     ($rows:literal, $accounts:literal, $by_key:literal) => {
         (query!($rows, $accounts), concat!($rows, " WHERE ", $by_key))
@@ -197,7 +201,8 @@ fn movement_of(connection: &mut Connection, kind: Kind, row: &Row) -> Result<Mov
     Ok(movement)
 }
 
-/// The id of the movement that a wallet's transfer or a provider's reversal belongs to. Any other text stays as it is.
+/// Maps a wallet transfer id or a provider's reversal id to the id of its movement. Any other search text is
+/// returned unchanged.
 fn main_id(connection: &mut Connection, text: &str) -> Result<String, DatabaseError> {
     if let Some(entry) = connection
         .value::<String>("SELECT entry_id FROM ledger_entry WHERE transaction_id = $1", &[text.into()])?
@@ -231,8 +236,9 @@ pub fn reversals(connection: &mut Connection, pay_out: &str) -> Result<Vec<Rever
     rows.iter().map(reversal).collect()
 }
 
-/// Finds movements of one kind, the newest first. `search.state` is the name of a state or `stopped`, and `search.text` an id or an
-/// account. With `after`, the list continues after the movement that has this time and key.
+/// Finds movements of one kind, the newest first. `search.state` is the name of a state or `stopped`, and
+/// `search.text` an id or an account. With `after`, the list continues after the movement that has this time
+/// and key.
 ///
 /// # Errors
 /// A query fails.
@@ -243,7 +249,7 @@ pub fn search(
     after: Option<(Time, String)>,
 ) -> Result<Vec<Movement>, DatabaseError> {
     let text = main_id(connection, &search.text)?;
-    // No key precedes the empty one, so `until` itself is excluded.
+    // Without a cursor, use the empty key. No key sorts before it, which makes `until` exclusive.
     let (until, key) = after.map_or((search.until, String::new()), |(at, key)| (Some(at), key));
     let [whole, two, three] = amount_texts(search.amount);
     let rows = connection.query(

@@ -8,10 +8,10 @@ use crate::pay_out::{PayOut, Reversal, ReversalState};
 use crate::time::Time;
 use crate::wallet::HoldState;
 
-/// Adds a pay-out. `false` if there is one with its id.
+/// Inserts a pay-out. Returns `false` if its id already exists.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn create(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, DatabaseError> {
     let added = connection.execute(
         "INSERT INTO pay_out (pay_out_id, account, amount, currency, destination, pay_out_status, is_returned, is_refused, refused_returns,
@@ -32,13 +32,14 @@ pub fn create(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, Dat
     Ok(added > 0)
 }
 
-/// The creation time for a new pay-out of an account: `now`, or later if that is needed to queue it last.
+/// The creation time to give an account's new pay-out: `now`, or later if needed to put it last in the queue.
 ///
-/// [`must_wait`] orders pay-outs by this time. One that was committed later with an earlier time would be checked
-/// concurrently with its predecessor, and together they could take money that is still in its waiting period.
+/// [`must_wait`] orders pay-outs by this time. If a pay-out committed later but with an earlier time, it
+/// would be checked concurrently with its predecessor. Together they could take money that is still in its
+/// waiting period.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn queue_time(connection: &mut Connection, account: &str, now: Time) -> Result<Time, DatabaseError> {
     connection.lock(&format!("pay-outs\n{account}"))?;
     let last = connection.value::<Time>(
@@ -48,10 +49,10 @@ pub fn queue_time(connection: &mut Connection, account: &str, now: Time) -> Resu
     Ok(last.map_or(now, |last| now.max(Time(last.0 + 1))))
 }
 
-/// Notes who has asked for a pay-out, if it is not known.
+/// Records the caller that requested a pay-out, unless one is already recorded.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn assign(connection: &mut Connection, id: &str, caller: &str) -> Result<(), DatabaseError> {
     connection.execute(
         "UPDATE pay_out SET caller = $2 WHERE pay_out_id = $1 AND caller IS NULL",
@@ -60,18 +61,19 @@ pub fn assign(connection: &mut Connection, id: &str, caller: &str) -> Result<(),
     Ok(())
 }
 
-/// Who has asked for a pay-out. `None` if it is only known from the provider, or from an earlier release.
+/// The caller that requested a pay-out. `None` if the pay-out was rebuilt from the provider's report or
+/// created by an earlier release.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn caller(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
     connection.value("SELECT caller FROM pay_out WHERE pay_out_id = $1", &[id.into()])
 }
 
-/// Loads a pay-out, and keeps other transactions from changing it until this one ends.
+/// Loads a pay-out, and locks it until the transaction ends.
 ///
 /// # Errors
-/// The database refuses it, or the row has values that this program never wrote.
+/// A query failed, or a row has invalid values.
 pub fn load(connection: &mut Connection, id: &str) -> Result<Option<PayOut>, DatabaseError> {
     let row = connection.query_one(
         "SELECT pay_out_id, account, amount, currency, destination, hold_state, is_returned, is_refused, refused_returns, provider_state,
@@ -131,10 +133,10 @@ fn pay_out_of(row: &Row) -> Result<PayOut, DatabaseError> {
     })
 }
 
-/// Stores what has changed since it was loaded, with the entries of the ledger that follow from it.
+/// Stores the changes from `before` to `after`, and books the resulting ledger entries.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn store(
     connection: &mut Connection,
     before: &PayOut,
@@ -255,10 +257,10 @@ fn book_reversal(
     debtors::wake(connection, &pay_out.account, now)
 }
 
-/// Whether another pay-out of the account is before this one, and its money is not withheld yet.
+/// Whether an earlier pay-out of the same account and currency has yet to place its hold.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn must_wait(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, DatabaseError> {
     Ok(connection.count(
         "SELECT COUNT(*) FROM pay_out WHERE account = $1 AND currency = $2 AND pay_out_status = 'REQUESTED' AND stopped IS NULL
@@ -272,10 +274,10 @@ pub fn must_wait(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, 
     )? > 0)
 }
 
-/// The pay-out with this id, or with this id of the provider.
+/// Finds a pay-out by our id or the provider's.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn find(connection: &mut Connection, id: &str) -> Result<Option<PayOut>, DatabaseError> {
     let id = connection.value::<String>(
         "SELECT pay_out_id FROM pay_out WHERE pay_out_id = $1 OR provider_token = $1",

@@ -1,7 +1,7 @@
 //! One connection to PostgreSQL, with a time limit on every wait.
 //!
-//! Nothing outlives a transaction on the server: statements are unnamed, and settings and locks are local to the
-//! transaction. That is what PgBouncer's transaction mode requires.
+//! Nothing outlives a transaction on the server: statements are unnamed, and settings and locks are local to
+//! the transaction. That is what PgBouncer's transaction mode requires.
 
 use super::address::{Address, CONNECT_TIMEOUT, Roots, TlsSettings};
 use super::{DatabaseError, Row, Value, tls};
@@ -16,7 +16,7 @@ use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
 use tokio_postgres::{Client, Config, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-/// The limit for a statement until another is set: commands may work on whole tables.
+/// The default statement timeout. It is long because command-line tools may process whole tables.
 const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(600);
 /// How long a server may take to start a transaction, or to report that a statement has exceeded its limit.
 const RESPONSE_TIME: Duration = Duration::from_secs(5);
@@ -26,7 +26,7 @@ const FAREWELL_TIME: Duration = Duration::from_secs(1);
 /// A connection to PostgreSQL. It reconnects when a transaction begins, and never within one.
 pub struct PostgresConnection {
     url: String,
-    /// Taken only by `drop`.
+    /// Always `Some` until `drop` takes it.
     runtime: Option<Runtime>,
     /// `None` after a failure that makes the connection useless.
     session: Option<Session>,
@@ -78,7 +78,7 @@ impl PostgresConnection {
     fn discard(&mut self) {
         if let (Some(session), Some(runtime)) = (self.session.take(), &self.runtime) {
             session.driver.abort();
-            // The socket is closed only when the runtime runs.
+            // Drive the runtime, because the aborted task closes the socket only when it is polled.
             let _ = runtime.block_on(session.driver);
         }
     }
@@ -97,7 +97,8 @@ impl PostgresConnection {
             }
             Ok(Err(error)) => error.into(),
             Err(_) => {
-                // Outside a transaction the server knows no limit, and would continue.
+                // The server-side timeout is set only inside transactions. Outside one, cancel the query or
+                // it would keep running.
                 if !self.is_in_transaction {
                     let (token, connector) = (session.client.cancel_token(), session.connector.clone());
                     let _ = runtime
@@ -114,7 +115,8 @@ impl PostgresConnection {
         self.time_limit.saturating_add(if self.is_in_transaction { RESPONSE_TIME } else { Duration::ZERO })
     }
 
-    /// The second limit frees the locks of a client that has vanished.
+    /// SQL that sets the transaction's timeouts. The idle timeout frees the locks of a client that has
+    /// vanished.
     fn limit_settings(&self) -> String {
         let milliseconds = self.time_limit.as_millis().clamp(1, i32::MAX.unsigned_abs().into());
         format!(
@@ -127,7 +129,7 @@ impl PostgresConnection {
         if self.is_in_transaction { self.batch(&self.limit_settings()) } else { Ok(()) }
     }
 
-    /// Begins a transaction, on a new connection if this one is closed, silent or read-only.
+    /// Begins a transaction, reconnecting first if the connection is closed, unresponsive or read-only.
     pub(super) fn begin(&mut self) -> Result<(), DatabaseError> {
         if self.session.is_some() {
             match self.try_begin() {
@@ -140,7 +142,8 @@ impl PostgresConnection {
     }
 
     fn try_begin(&mut self) -> Result<(), DatabaseError> {
-        // Whatever the server's default is: a read after a lock must see what the previous holder has committed.
+        // Force READ COMMITTED regardless of the server's default. A read after taking a lock must see what
+        // the previous holder committed.
         let sql = format!(
             "BEGIN ISOLATION LEVEL READ COMMITTED; {}; SHOW transaction_read_only",
             self.limit_settings()
@@ -158,7 +161,8 @@ impl PostgresConnection {
     }
 
     pub(super) fn commit(&mut self) -> Result<(), DatabaseError> {
-        // After a failed statement COMMIT alone rolls back and reports success. The SELECT fails instead.
+        // In an aborted transaction, a bare COMMIT rolls back but reports success. The SELECT turns that case
+        // into an error.
         self.batch("SELECT 1; COMMIT")?;
         self.is_in_transaction = false;
         Ok(())
@@ -198,14 +202,15 @@ impl PostgresConnection {
 impl Drop for PostgresConnection {
     fn drop(&mut self) {
         let Some(runtime) = self.runtime.take() else { return };
-        // Without its client the driver ends the session properly. A thread of another runtime must not wait for that.
+        // Dropping the client makes the driver close the session cleanly. Wait for that only outside an async
+        // runtime, where blocking is allowed.
         if let Some(Session { client, driver, .. }) = self.session.take()
             && Handle::try_current().is_err()
         {
             drop(client);
             let _ = runtime.block_on(async { timeout(FAREWELL_TIME, driver).await });
         }
-        // Does not wait for a name lookup that hangs.
+        // Shut down in the background, so that a hung DNS lookup cannot block the drop.
         runtime.shutdown_background();
     }
 }
@@ -218,12 +223,13 @@ fn silent(limit: Duration) -> DatabaseError {
     DatabaseError::Unavailable(format!("no answer within {limit:?}"))
 }
 
-/// Connects with and without TLS, as far as `sslmode` permits.
+/// Connects to a host, trying each TLS mode that `sslmode` permits.
 async fn connect_to_host(mut config: Config, address: &Address) -> Result<Session, DatabaseError> {
     // As in libpq, `sslmode` does not apply to Unix sockets.
     let is_local = config.get_hosts().iter().all(|host| matches!(host, Host::Unix(_)));
     let modes = if is_local { &[SslMode::Disable] } else { address.modes };
-    // The library's own limit is for each address of a host, and ends before the handshake.
+    // Impose an overall timeout. The library's applies to each IP address separately and does not cover the
+    // handshake.
     let hosts = u32::try_from(config.get_hosts().len()).unwrap_or(u32::MAX);
     let limit = config
         .get_connect_timeout()
@@ -252,7 +258,8 @@ async fn connect_to_host(mut config: Config, address: &Address) -> Result<Sessio
             }
             Err(error) => {
                 let error = DatabaseError::from(error);
-                // The other mode helps against a failed handshake or a rule in pg_hba.conf, but not against an outage.
+                // Falling back to the next TLS mode can fix a failed handshake or a `pg_hba.conf` rejection,
+                // but not an outage.
                 if error.is_passing() {
                     return Err(error);
                 }
@@ -276,7 +283,8 @@ impl ToSql for Value {
     ) -> Result<IsNull, Box<dyn std::error::Error + Sync + Send>> {
         let text = match self {
             Self::Null => return Ok(IsNull::Yes),
-            // PostgreSQL rejects the zero byte, which any answer, name or file from outside may contain.
+            // Replace NUL bytes. PostgreSQL rejects them, and any external response, name or file may contain
+            // one.
             Self::Text(text) => text.replace('\0', "\u{fffd}"),
             Self::Integer(number) => number.to_string(),
             Self::Boolean(flag) => flag.to_string(),

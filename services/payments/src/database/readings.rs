@@ -5,30 +5,32 @@ use crate::provider::Listing;
 use crate::time::Time;
 use std::time::Duration;
 
-/// A database of an earlier release does not say up to when the lists are read. Then they are read from so long before its
-/// newest entry.
+/// A database from an earlier release has no list watermarks. Reading then starts this long before its newest
+/// history entry.
 const UNKNOWN_READING: Duration = Duration::from_secs(24 * 3600);
 
-/// The state of one list.
+/// The progress of reading one of the provider's lists.
 #[derive(Clone, Debug)]
 pub(crate) struct Reading {
-    /// All that the provider did before this time is known.
+    /// The watermark: everything that the provider did before this time is known.
     pub(crate) until: Time,
-    /// When an unfinished reading began, and the last object that it has stored. Lists begin with the newest.
+    /// For an unfinished pass, its start time and the id of the last object stored. Lists run from newest to
+    /// oldest.
     pub(crate) position: Option<(Time, String)>,
 }
 
-/// The name of a list's row.
+/// The key of a list's row in `provider_reading`.
 pub(crate) fn key(provider: &str, listing: Listing) -> String {
     if listing == Listing::Pages { provider.to_owned() } else { format!("{provider}/{}", listing.name()) }
 }
 
-/// When something was last recorded in a story.
+/// The time of the newest entry in any payment's history.
 pub(crate) fn newest_step(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
     connection.value("SELECT MAX(happened_at) FROM attempt", &[])
 }
 
-/// Adds the rows that are missing. Before schema 6 the row of the pages stood for all lists.
+/// Creates any missing watermark rows. They start from the checkout sessions' row, which covered all lists
+/// before schema 6.
 pub(crate) fn prepare(connection: &mut Connection, provider: &str, now: Time) -> Result<(), DatabaseError> {
     let until = match load(connection, provider)? {
         Some(pages) => pages.until,
@@ -59,15 +61,15 @@ pub(crate) fn set_position(
     connection.execute(sql, &[key.into(), began.into(), last.into()]).map(drop)
 }
 
-/// Notes that all before `until` is known. `false` if the stored time is before `last`, which this process has seen there: then
-/// an older backup was restored.
+/// Advances a list's watermark to `until`. Returns `false` if the stored watermark is earlier than `last`,
+/// the value this process saw before, which means that a backup was restored.
 pub(crate) fn advance(
     connection: &mut Connection,
     key: &str,
     last: Time,
     until: Time,
 ) -> Result<bool, DatabaseError> {
-    // Clocks of other instances may be ahead.
+    // Never move the watermark backwards, since another instance's clock may be ahead of ours.
     let changed = connection.execute(
         "UPDATE provider_reading SET read_until = CASE WHEN read_until < $3 THEN $3 ELSE read_until END, began_at = NULL, last_object = NULL
          WHERE provider = $1 AND read_until >= $2",

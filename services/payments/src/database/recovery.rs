@@ -1,9 +1,10 @@
-//! What waits for its next attempt goes on at once when an outage is over.
+//! Cuts retry backoff short when an outage ends.
 
 use super::{Connection, DatabaseError};
 use crate::time::Time;
 
-/// The next attempt counts as any other one: what fails for a reason of its own is stopped in the end.
+/// These statements keep the failure count, so work that fails for a reason other than the outage is still
+/// dead-lettered eventually.
 const GO_ON: [&str; 4] = [
     "UPDATE payment_event SET due_at = $1 WHERE due_at > $1 AND failures > 0 AND stopped IS NULL",
     "UPDATE pay_out SET due_at = $1 WHERE due_at > $1 AND failures > 0 AND stopped IS NULL",
@@ -11,10 +12,10 @@ const GO_ON: [&str; 4] = [
     "UPDATE debtor SET due_at = $1 WHERE due_at > $1 AND failures > 0 AND stopped IS NULL",
 ];
 
-/// Makes everything due whose last attempt had no answer, and returns how much it was.
+/// Makes all work that is backing off due now, and returns the number of items affected.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn go_on(connection: &mut Connection, now: Time) -> Result<u64, DatabaseError> {
     let mut count = 0;
     for sql in GO_ON {

@@ -112,7 +112,7 @@ fn store_row(connection: &mut Connection, checkout: &Checkout, refund: &Refund) 
     Ok(())
 }
 
-/// The ledger entries of a refund that a seller pays for.
+/// Books the ledger entries of a refund that is charged to an order.
 struct Booking<'a> {
     checkout: &'a Checkout,
     order: &'a Order,
@@ -122,7 +122,8 @@ struct Booking<'a> {
 }
 
 impl Booking<'_> {
-    /// The accounts and amounts of the seller, of the held money, and of the marketplace.
+    /// The three accounts that fund the refund, with their amounts: the seller, the held account and the
+    /// marketplace.
     fn parts(&self) -> [(&str, Amount); 3] {
         let Refund { commission, held, .. } = *self.refund;
         let marketplace = self.order.commission.as_ref().map_or("", |commission| &commission.account);
@@ -130,7 +131,7 @@ impl Booking<'_> {
         [(&self.order.seller, own), (HELD, held), (marketplace, commission)]
     }
 
-    /// An entry that the wallet has carried out.
+    /// Builds a ledger entry that is marked as already confirmed by the wallet.
     fn entry<'a>(
         &'a self,
         kind: &str,
@@ -168,8 +169,8 @@ impl Booking<'_> {
         Ok(())
     }
 
-    /// The wallet has refused the transfer of a refund that is made all the same. What was held back pays its part, and the
-    /// rest becomes debts, which are collected at once as far as the accounts have money.
+    /// Books a refund that goes ahead although the wallet rejected the debit. Held-back money pays its part.
+    /// The rest becomes debt, which is collected immediately as far as the balances allow.
     fn debt(&self, connection: &mut Connection) -> Result<(), DatabaseError> {
         let kinds = [
             ("owed-refund", "the seller owes it after a refund"),
@@ -205,7 +206,8 @@ impl Booking<'_> {
     }
 }
 
-/// The entry as one that the executor sends to the wallet.
+/// Marks an entry as unconfirmed and detaches it from its checkout, which makes the executor send it to the
+/// wallet.
 fn to_be_sent(entry: LedgerEntry<'_>) -> LedgerEntry<'_> {
     LedgerEntry {
         checkout: None,
@@ -215,7 +217,8 @@ fn to_be_sent(entry: LedgerEntry<'_>) -> LedgerEntry<'_> {
     }
 }
 
-/// Keeps the money of failed refunds that no seller takes back in the account for held money.
+/// Parks the money of failed refunds that cannot go back to a seller in the held account, and raises a
+/// mismatch for finance.
 fn book_unclaimed(
     connection: &mut Connection,
     checkout: &Checkout,

@@ -1,4 +1,4 @@
-//! Rows, whose columns are read by name, and the one mapping from stored values to types.
+//! Result rows with access by column name, and the central mapping from stored values to Rust types.
 
 use super::{DatabaseError, Value};
 use crate::money::{Amount, Currency};
@@ -27,9 +27,9 @@ impl Row {
     }
 }
 
-/// What can be read from a column.
+/// A type that can be read from a column.
 pub trait FromValue: Sized {
-    /// The value, if it has this type.
+    /// Converts a stored value. Returns `None` if it is not valid for this type.
     fn from_value(value: &Value) -> Option<Self>;
 }
 
@@ -55,7 +55,7 @@ impl FromValue for bool {
     fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Boolean(flag) => Some(*flag),
-            // SQLite has no type for it.
+            // SQLite stores booleans as integers.
             Value::Integer(number) => Some(*number != 0),
             _ => None,
         }
@@ -68,7 +68,7 @@ impl<T: FromValue> FromValue for Option<T> {
     }
 }
 
-/// Types that are stored as text, each with the function that reads it.
+/// Implements `FromValue` for types stored as text, given each type's parser.
 macro_rules! stored_as_text {
     ($($type:ty: $read:expr),*) => {$(
         impl FromValue for $type {
@@ -88,7 +88,7 @@ stored_as_text! {
     Currency: Currency::from_code
 }
 
-/// States, which are stored by their `NAMES`.
+/// Implements conversions in both directions for enums that are stored by the names in their `NAMES` table.
 macro_rules! stored_by_name {
     ($($type:ty),*) => {
         stored_as_text!($($type: |text| Self::NAMES.iter().find(|(_, name)| *name == text).map(|(state, _)| *state)),*);

@@ -1,68 +1,70 @@
-//! What staff look for: payments by any id, amount, buyer or time, slow ones, and acceptance rates. All of it only reads.
+//! Read-only queries for the staff pages: payment search by id, amount, buyer or time; slow payments; and
+//! acceptance rates.
 
 use super::{Connection, DatabaseError, Row, Value};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 
-/// A search for payments. Empty texts and `None` do not restrict it.
+/// The filters of a payment search. An empty or `None` filter matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Search {
-    /// An id of the shop, the provider or the wallet; or a part of what is known of the buyer; or an account.
+    /// Any id from the shop, the provider or the wallet; a substring of the buyer's details; or an account
+    /// name.
     pub text: String,
-    /// The amount of an order, or what the buyer has paid at once.
+    /// The amount of one order, or the total that the buyer paid.
     pub amount: Option<Amount>,
-    /// From this time on.
+    /// The earliest creation time, inclusive.
     pub from: Option<Time>,
-    /// Before this time.
+    /// The latest creation time, exclusive.
     pub until: Option<Time>,
     /// `paid`, `open`, `failed` or `stopped`.
     pub state: String,
     /// Only payments to one of these accounts.
     pub sellers: Vec<String>,
-    /// How many are left out at the beginning.
+    /// The number of results to skip.
     pub skip: u32,
-    /// How many at the most.
+    /// The maximum number of results.
     pub limit: u32,
 }
 
-/// What one seller gets of a payment.
+/// A payment order in a search result.
 #[derive(Clone, Debug)]
 pub struct FoundOrder {
-    /// Its id.
+    /// The order id.
     pub id: String,
-    /// The account.
+    /// The seller's account.
     pub seller: String,
     /// The amount.
     pub amount: Amount,
-    /// Its state.
+    /// The name of the order's status.
     pub status: String,
 }
 
-/// A payment that was found.
+/// A checkout in a search result.
 #[derive(Clone, Debug)]
 pub struct Found {
     /// The checkout.
     pub id: String,
-    /// When it began.
+    /// When the checkout was created.
     pub created_at: Time,
     /// Its currency.
     pub currency: Currency,
-    /// What the shop says of the buyer.
+    /// The buyer's details, as supplied by the shop.
     pub buyer: String,
     /// The provider.
     pub provider: String,
-    /// Why it does not go on.
+    /// Why the checkout is dead-lettered, if it is.
     pub stopped: Option<String>,
     /// Whether the buyer has paid.
     pub is_paid: bool,
-    /// What the sellers get.
+    /// The checkout's payment orders.
     pub orders: Vec<FoundOrder>,
 }
 
-/// The checkouts that an id of the shop, the provider or the wallet belongs to.
+/// Finds the checkouts associated with any id from the shop, the provider or the wallet.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn by_id(connection: &mut Connection, id: &str) -> Result<Vec<String>, DatabaseError> {
     connection.column(
         "SELECT checkout_id FROM payment_order WHERE payment_order_id = $1
@@ -79,7 +81,8 @@ pub fn by_id(connection: &mut Connection, id: &str) -> Result<Vec<String>, Datab
     )
 }
 
-/// The strings that an amount may have in the tables: with the digits of each currency. They are empty without an amount.
+/// The forms in which an amount may be stored: with zero, two and three decimal places. All are empty for
+/// `None`.
 pub(super) fn amount_texts(amount: Option<Amount>) -> [Value; 3] {
     ["JPY", "EUR", "KWD"].map(|code| {
         let both = amount.zip(Currency::from_code(code));
@@ -87,15 +90,16 @@ pub(super) fn amount_texts(amount: Option<Amount>) -> [Value; 3] {
     })
 }
 
-/// Accounts as one parameter. Each stands between two line ends, which no account contains.
+/// Packs account names into one SQL parameter. Each is enclosed in newlines, which account names cannot
+/// contain.
 pub(super) fn seller_list(sellers: &[String]) -> String {
     sellers.iter().map(|seller| format!("\n{seller}\n")).collect()
 }
 
-/// Finds payments, the newest first.
+/// Finds payments, newest first.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn search(connection: &mut Connection, search: &Search) -> Result<Vec<Found>, DatabaseError> {
     if !search.text.is_empty() {
         let ids = by_id(connection, &search.text)?;
@@ -187,24 +191,24 @@ fn found_of(connection: &mut Connection, row: &Row) -> Result<Found, DatabaseErr
     })
 }
 
-/// A transfer of the payment service's own ledger.
+/// A row of the `ledger_entry` table, for display.
 #[derive(Clone, Debug)]
 pub struct LedgerEntry {
-    /// Its id in the ledger.
+    /// The entry id.
     pub id: String,
-    /// The account that pays.
+    /// The debit account.
     pub from: String,
-    /// The account that receives.
+    /// The credit account.
     pub to: String,
     /// The amount with its currency.
     pub amount: String,
-    /// Why.
+    /// The reason for the transfer.
     pub reason: String,
-    /// When it was booked here.
+    /// When the entry was recorded in the database.
     pub booked_at: Time,
-    /// The id in the wallet.
+    /// The transfer's id in the wallet.
     pub transaction_id: Option<String>,
-    /// When the wallet had it.
+    /// When the wallet confirmed the transfer.
     pub confirmed_at: Option<Time>,
 }
 
@@ -253,10 +257,10 @@ pub fn ledger_entries_of_account(
     rows.iter().map(entry_of).collect()
 }
 
-/// What the shop says of the buyer of a checkout, and the provider.
+/// A checkout's buyer details, as supplied by the shop, and its provider's name.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn buyer_and_provider(connection: &mut Connection, id: &str) -> Result<(String, String), DatabaseError> {
     let row = connection
         .query_one("SELECT buyer_info, provider FROM payment_event WHERE checkout_id = $1", &[id.into()])?;
@@ -266,10 +270,11 @@ pub fn buyer_and_provider(connection: &mut Connection, id: &str) -> Result<(Stri
     )
 }
 
-/// Milliseconds from a payment until its seller had the money, for the latest payments.
+/// The delays from booking to wallet confirmation for the latest `most` checkout entries, in milliseconds and
+/// sorted.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn usual_times(connection: &mut Connection, most: u32) -> Result<Vec<i64>, DatabaseError> {
     let rows = connection.query(
         "SELECT booked_at, confirmed_at FROM ledger_entry WHERE confirmed_at IS NOT NULL AND checkout_id IS NOT NULL
@@ -289,19 +294,20 @@ pub fn usual_times(connection: &mut Connection, most: u32) -> Result<Vec<i64>, D
 pub enum WaitsFor {
     /// The wallet has to pay the seller.
     Wallet,
-    /// The provider has to open a page.
+    /// The provider has to open a checkout session.
     Page,
     /// The buyer's bank has to send the money.
     Bank,
 }
 
-/// A payment that waits, with the time since when.
+/// A slow payment: its checkout id, when it began waiting, and what it waits for.
 pub type Waiting = (String, Time, WaitsFor);
 
-/// Payments that have waited since before these times: for the wallet, a page, the buyer's bank.
+/// Finds payments that began waiting before a cutoff. There is one cutoff each for the wallet, a checkout
+/// session and the buyer's bank.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn slow(
     connection: &mut Connection,
     [wallet, page, bank]: [Time; 3],
@@ -333,25 +339,25 @@ pub fn slow(
     Ok(found)
 }
 
-/// How many tries to pay were accepted: a day, a provider and a method.
+/// Counts of payment attempts for one day, provider and payment method.
 #[derive(Clone, Debug)]
 pub struct Acceptance {
     /// The day in UTC.
     pub day: String,
     /// The provider.
     pub provider: String,
-    /// The method, in the provider's words.
+    /// The provider's name for the payment method.
     pub method: String,
-    /// All tries.
+    /// The number of attempts.
     pub tried: i64,
-    /// Those that were accepted.
+    /// The number of accepted attempts.
     pub accepted: i64,
 }
 
-/// Acceptance by day, provider and method since a time, the newest first.
+/// Acceptance counts by day, provider and method from `since` on, newest first.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn acceptance(connection: &mut Connection, since: Time) -> Result<Vec<Acceptance>, DatabaseError> {
     let rows = connection.query(
         "SELECT substr(happened_at, 1, 10) AS tried_on, provider, payment_method, COUNT(*) AS tried, COUNT(CASE WHEN is_accepted THEN 1 END) AS accepted
@@ -370,10 +376,10 @@ pub fn acceptance(connection: &mut Connection, since: Time) -> Result<Vec<Accept
     rows.iter().map(acceptance).collect()
 }
 
-/// The reasons for which banks have declined since a time, the most frequent first.
+/// The 20 most frequent decline reasons from `since` on, as (method, reason, count).
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn declines(
     connection: &mut Connection,
     since: Time,

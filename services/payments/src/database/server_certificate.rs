@@ -1,8 +1,9 @@
 //! Verifies a PostgreSQL server's certificate as libpq does.
 //!
-//! rustls decides first. It follows the rules of the web, which reject three things that the recipes in PostgreSQL's
-//! manual produce: certificates of X.509 version 1, a self-signed authority as the server's certificate, and a host name
-//! in the common name only. These are checked here, and only against the authorities in an `sslrootcert` file.
+//! rustls is tried first. Its WebPKI rules reject three things that the recipes in PostgreSQL's manual
+//! produce: X.509 version 1 certificates, a self-signed CA used as the server's certificate, and a host name
+//! given only in the common name. This module handles those cases, and only against the CAs in an
+//! `sslrootcert` file.
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
@@ -30,7 +31,7 @@ pub(super) struct Authorities {
     pub(super) checks_revocation: bool,
 }
 
-/// Verifies as much as the address asks for.
+/// Verifies the server's certificate as strictly as the database URL requires.
 #[derive(Debug)]
 pub(super) struct Verifier {
     /// `None` accepts any certificate.
@@ -66,7 +67,8 @@ impl ServerCertVerifier for Verifier {
         let parse_all = |all: &[CertificateDer<'_>]| all.iter().map(parse).collect::<Result<Vec<_>, _>>();
         let (server, chain, roots) =
             (parse(certificate)?, parse_all(intermediates)?, parse_all(&authorities.from_file)?);
-        // Only rustls enforces name constraints and revocation lists.
+        // This fallback enforces neither name constraints nor revocation lists, so keep rustls's verdict
+        // where they apply.
         if roots.is_empty() || chain.iter().chain(&roots).any(has_extension::<NameConstraints>) {
             return Err(error);
         }
@@ -128,7 +130,7 @@ impl ServerCertVerifier for Verifier {
 }
 
 impl Verifier {
-    /// Whether the certificates that the server sent, in their order, connect its own to a root.
+    /// Whether `chain`, in the order sent, links the server's certificate to one of `roots`.
     fn leads_to_root(
         &self,
         server: &Certificate,
@@ -183,7 +185,8 @@ fn is_current(certificate: &Certificate, now: UnixTime) -> bool {
     (from..=until).contains(&now.as_secs())
 }
 
-/// Whether this is an authority that may have `depth` authorities below it, with no restriction that is not checked here.
+/// Whether the certificate is a CA that allows `depth` intermediates below it. A CA with restrictions that
+/// this module cannot enforce is rejected.
 fn may_issue(certificate: &Certificate, depth: usize) -> bool {
     let fields = &certificate.tbs_certificate;
     let Ok(Some((_, basic))) = fields.get::<BasicConstraints>() else { return false };
@@ -214,7 +217,8 @@ fn has_signed(
             .is_some_and(|key| algorithm.verify_signature(key, message, signature).is_ok())
 }
 
-/// libpq's rule: the alternative names count, and the common name if none of them is of the host's kind.
+/// Matches the host by libpq's rule: check the subject alternative names, and fall back to the common name
+/// only if none has the host's type (DNS name or IP address).
 fn names_host(certificate: &Certificate, host: &ServerName<'_>) -> bool {
     let fields = &certificate.tbs_certificate;
     let Ok(alternatives) = fields.get::<SubjectAltName>() else { return false };

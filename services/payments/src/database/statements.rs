@@ -1,4 +1,5 @@
-//! The mismatches and postings that reconciliations leave, for those who close and send them.
+//! Access to the results of reconciliations: mismatches for staff to close, and postings for the executor to
+//! send.
 
 use super::{Connection, DatabaseError, Row, Value};
 use crate::money::Amount;
@@ -35,18 +36,18 @@ pub(crate) fn store_mismatch(
     Ok(())
 }
 
-/// How many mismatches wait for people.
+/// The number of open mismatches.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn count_open(connection: &mut Connection) -> Result<i64, DatabaseError> {
     connection.count("SELECT COUNT(*) FROM mismatch WHERE closed_at IS NULL", &[])
 }
 
-/// Closes a mismatch. `false` if there is no open one with this id.
+/// Closes a mismatch. Returns `false` if no open mismatch has this id.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn close_mismatch(
     connection: &mut Connection,
     id: &str,
@@ -60,10 +61,11 @@ pub fn close_mismatch(
     Ok(closed > 0)
 }
 
-/// Postings of reconciliations that the wallet has not confirmed.
+/// The 100 oldest unconfirmed ledger entries that belong to no checkout, such as reconciliation postings and
+/// manual bookings.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn open_postings(connection: &mut Connection) -> Result<Vec<Transfer>, DatabaseError> {
     let rows = connection.query(
         "SELECT transaction_id, debit_account, credit_account, amount, currency FROM ledger_entry
@@ -82,10 +84,10 @@ pub fn open_postings(connection: &mut Connection) -> Result<Vec<Transfer>, Datab
     rows.iter().map(posting).collect()
 }
 
-/// Marks a posting as done by the wallet.
+/// Marks a posting as confirmed by the wallet.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn confirm_posting(
     connection: &mut Connection,
     transaction_id: &str,

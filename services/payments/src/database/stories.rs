@@ -1,36 +1,37 @@
-//! What happened to a payment: attempts and webhooks, only ever added to. And the answers that repeated requests get.
+//! Stores each payment's story (the append-only history of its requests and responses), the provider's
+//! webhooks, and the responses cached under idempotency keys.
 
 use super::{Connection, DatabaseError, Row, Value};
 use crate::time::Time;
 use std::time::Duration;
 
-/// The longest text of a note that is kept.
+/// A note's text is truncated to this many characters.
 const KEPT_TEXT: usize = 2000;
 
-/// What a row of a story records. Programs go by this, and never by the row's text.
+/// The type of a history entry. Code must branch on this, never on the entry's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact {
-    /// A step that has no other party. In older rows: any request.
+    /// An internal step that contacts no other party. Older rows use this for every request.
     Request,
-    /// A shop asked for something.
+    /// A shop sent a request.
     ShopAsked,
-    /// The provider is asked.
+    /// A request was sent to the provider.
     AskedProvider,
-    /// The wallet is asked.
+    /// A request was sent to the wallet.
     AskedWallet,
-    /// A result that is neither good nor bad. In older rows: any answer but the provider's.
+    /// A neutral result. Older rows use this for every response except the provider's.
     Answer,
-    /// The wallet has done it.
+    /// The wallet executed the request.
     Done,
-    /// It is rejected for good.
+    /// The request was rejected permanently.
     Rejected,
-    /// There was no answer.
+    /// The request got no response.
     Unanswered,
-    /// The text is the status and the body of the provider's response.
+    /// The provider responded. The text holds the status and body.
     Replied,
-    /// The text is an event of the provider.
+    /// The provider reported an event. The text holds its JSON.
     Webhook,
-    /// A person did something.
+    /// An operator or staff member took an action.
     Operator,
 }
 
@@ -50,7 +51,7 @@ impl Fact {
         (Self::Operator, "operator"),
     ];
 
-    /// Its group, in the column `kind`.
+    /// The broader category that is stored in the `kind` column.
     #[must_use]
     pub fn kind(self) -> Self {
         match self {
@@ -60,14 +61,14 @@ impl Fact {
         }
     }
 
-    /// This fact with its text for people.
+    /// Creates a history entry of this type with a human-readable text.
     #[must_use]
     pub fn note(self, text: impl AsRef<str>) -> Note {
         Note { fact: self, refund: None, text: text.as_ref().chars().take(KEPT_TEXT).collect() }
     }
 }
 
-/// A step of a story.
+/// An entry in a payment's history.
 #[derive(Clone, Debug)]
 pub struct Note {
     /// What happened.
@@ -78,10 +79,10 @@ pub struct Note {
     pub text: String,
 }
 
-/// Adds to the story of a checkout, a pay-out, a dispute or a debt.
+/// Appends an entry to the history of a checkout, pay-out, dispute or debt.
 ///
 /// # Errors
-/// The database rejects it.
+/// A database operation failed.
 pub fn record(connection: &mut Connection, story: &str, now: Time, note: &Note) -> Result<(), DatabaseError> {
     connection.execute(
         "INSERT INTO attempt (checkout_id, happened_at, kind, fact, refund_number, content) VALUES ($1, $2, $3, $4, $5, $6)",
@@ -90,10 +91,10 @@ pub fn record(connection: &mut Connection, story: &str, now: Time, note: &Note) 
     Ok(())
 }
 
-/// The steps of a story, with their times.
+/// The history stored under the key `story`, with timestamps, oldest first.
 ///
 /// # Errors
-/// The database rejects it.
+/// A database operation failed.
 pub fn story(connection: &mut Connection, story: &str) -> Result<Vec<(Time, Note)>, DatabaseError> {
     let rows = connection.query(
         "SELECT happened_at, COALESCE(fact, kind) AS fact, refund_number, content FROM attempt WHERE checkout_id = $1 ORDER BY attempt_id",
@@ -112,14 +113,14 @@ pub fn story(connection: &mut Connection, story: &str) -> Result<Vec<(Time, Note
 pub struct Webhook {
     /// The provider's id of the event.
     pub id: String,
-    /// The event.
+    /// The event's JSON.
     pub content: String,
 }
 
-/// Keeps a webhook. `false` if it came before.
+/// Stores a webhook. Returns `false` for a duplicate.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn keep_webhook(
     connection: &mut Connection,
     provider: &str,
@@ -135,10 +136,12 @@ pub fn keep_webhook(
     Ok(added > 0)
 }
 
-/// Webhooks that wait: those of a checkout until it is known, and the refunds of a payment until it is decided.
+/// The deferred webhooks stored under the key `checkout`. Session events wait under their checkout id until
+/// the checkout is known. Refund events wait under the provider's payment id until the checkout's orders are
+/// final.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn open_webhooks(connection: &mut Connection, checkout: &str) -> Result<Vec<Webhook>, DatabaseError> {
     let rows = connection.query(
         "SELECT webhook_id, content FROM webhook WHERE checkout_id = $1 AND handled_at IS NULL ORDER BY received_at",
@@ -150,17 +153,17 @@ pub fn open_webhooks(connection: &mut Connection, checkout: &str) -> Result<Vec<
 /// Marks a webhook as handled.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn finish_webhook(connection: &mut Connection, id: &str, now: Time) -> Result<(), DatabaseError> {
     connection
         .execute("UPDATE webhook SET handled_at = $2 WHERE webhook_id = $1", &[id.into(), now.into()])?;
     Ok(())
 }
 
-/// The answer to an earlier request.
+/// A response cached under an idempotency key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownAnswer {
-    /// The hash of that request.
+    /// The hash of the original request.
     pub request_digest: String,
     /// The HTTP status.
     pub status: u32,
@@ -168,10 +171,10 @@ pub struct KnownAnswer {
     pub body: String,
 }
 
-/// The answer that was given under an idempotency key.
+/// The response cached under a caller's idempotency key, if any.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn answer_of(
     connection: &mut Connection,
     caller: &str,
@@ -191,12 +194,13 @@ pub fn answer_of(
     .transpose()
 }
 
-/// Takes an idempotency key until the transaction ends. `false` if another transaction has it.
+/// Tries to lock an idempotency key until the transaction ends. Returns `false` if another transaction holds
+/// it.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn lock_key(connection: &mut Connection, caller: &str, key: &str) -> Result<bool, DatabaseError> {
-    // A SQLite file has one writer at a time.
+    // SQLite needs no lock, because it allows only one writer at a time.
     if connection.is_sqlite() {
         return Ok(true);
     }
@@ -206,10 +210,10 @@ pub fn lock_key(connection: &mut Connection, caller: &str, key: &str) -> Result<
     Ok(is_taken.unwrap_or(true))
 }
 
-/// Keeps an answer for repeated requests.
+/// Caches a response under a caller's idempotency key.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn keep_answer(
     connection: &mut Connection,
     caller: &str,
@@ -224,10 +228,10 @@ pub fn keep_answer(
     Ok(())
 }
 
-/// Forgets answers that are older than this.
+/// Evicts cached responses older than `age`.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn forget_answers(connection: &mut Connection, now: Time, age: Duration) -> Result<u64, DatabaseError> {
     connection.execute("DELETE FROM idempotency_key WHERE created_at < $1", &[Value::from(now.before(age))])
 }

@@ -1,5 +1,5 @@
-//! TLS to PostgreSQL: loads the files that an address names. They are read for each connection, so renewed certificates
-//! need no restart.
+//! TLS for PostgreSQL: loads the certificate files named in the database URL. They are reread for each
+//! connection, so renewing a certificate needs no restart.
 
 use super::DatabaseError;
 use super::address::{Roots, TlsSettings};
@@ -16,7 +16,6 @@ use std::path::Path;
 use std::sync::Arc;
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-/// The connector for these settings.
 pub(super) fn connector(settings: &TlsSettings) -> Result<MakeRustlsConnect, DatabaseError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier = Verifier {
@@ -51,7 +50,7 @@ fn unusable(parameter: &str, path: &Path, reason: impl Display) -> DatabaseError
     DatabaseError::Address(format!("{parameter} {}: {reason}", path.display()))
 }
 
-/// All objects of one kind in a PEM file: at least one.
+/// Reads all objects of type `T` from a PEM file. It is an error if there are none.
 fn read_pem<T: PemObject>(parameter: &str, path: &Path, expected: &str) -> Result<Vec<T>, DatabaseError> {
     let objects: Vec<T> = T::pem_file_iter(path)
         .and_then(Iterator::collect)
@@ -72,7 +71,8 @@ fn identity(
     let signer =
         provider.key_provider.load_private_key(secret).map_err(|error| unusable("sslkey", key, error))?;
     let identity = CertifiedKey::new(chain, signer);
-    // Other errors mean that rustls cannot parse the certificate, as with X.509 version 1. The server can.
+    // Fail only on a definite mismatch. Other errors mean that rustls cannot parse the certificate (X.509
+    // version 1, for example), which the server still can.
     if identity.keys_match() == Err(rustls::InconsistentKeys::KeyMismatch.into()) {
         return Err(unusable("sslkey", key, "the key does not belong to the certificate in sslcert"));
     }

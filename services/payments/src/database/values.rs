@@ -1,4 +1,4 @@
-//! Amounts, currencies and states as columns hold them.
+//! Conversions between column values and amounts, currencies and states.
 
 use super::{DatabaseError, Row, Value};
 use crate::money::{Amount, Currency};
@@ -24,12 +24,12 @@ pub(super) fn currency(code: &str) -> Result<Currency, DatabaseError> {
     Currency::from_code(code).ok_or_else(|| DatabaseError::Content(format!("unknown currency {code:?}")))
 }
 
-/// The columns that every kind of work has.
+/// Reads the scheduling columns that pay-outs, disputes and debtors share.
 pub(super) fn progress(row: &Row) -> Result<Progress, DatabaseError> {
     Ok(Progress { failures: row.get("failures")?, due: row.get("due_at")?, stopped: row.get("stopped")? })
 }
 
-/// The columns of a request that moves money at the provider.
+/// Reads the retry and idempotency columns that refunds, pay-outs and reversals share.
 pub(super) fn sending(row: &Row) -> Result<Sending, DatabaseError> {
     Ok(Sending {
         key: row.get("key_number")?,
@@ -40,7 +40,7 @@ pub(super) fn sending(row: &Row) -> Result<Sending, DatabaseError> {
     })
 }
 
-/// Parameters, followed by those for the columns that [`sending`] reads.
+/// Appends to `parameters` the values for the columns that [`sending`] reads.
 pub(super) fn with_sending(parameters: &[Value], sending: &Sending) -> Vec<Value> {
     let Sending { key, is_key_spent, open_requests, sent_at, is_absent } = *sending;
     [parameters, &[key.into(), is_key_spent.into(), open_requests.into(), sent_at.into(), is_absent.into()]]

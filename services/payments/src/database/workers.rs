@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// Threads for a server. A file has one writer at a time.
+/// The number of worker threads for PostgreSQL. SQLite gets one, because it allows only one writer.
 const POSTGRES_THREADS: usize = 4;
-/// Jobs that share one transaction, and so one disk sync.
+/// The maximum size of a SQLite group commit: jobs that share one transaction, and so one disk sync.
 const GROUP: usize = 64;
-/// Jobs that may wait. Beyond that the caller is rejected at once.
+/// The capacity of the job queue. When it is full, callers are rejected immediately.
 const QUEUE: usize = 4096;
 /// How long a job may wait for a thread.
 const QUEUE_TIME_LIMIT: Duration = Duration::from_secs(15);
@@ -19,11 +19,13 @@ const STATEMENT_TIME_LIMIT: Duration = Duration::from_secs(15);
 
 /// Sends the result to the caller, after the commit.
 type Reply = Box<dyn FnOnce(Result<(), DatabaseError>) + Send>;
-/// Gets a transaction, or the reason why there is none. Returns whether it may be committed.
+/// A job's work. It receives the open transaction, or the error that prevented one. It returns whether to
+/// commit its changes, and the callback that replies to the caller.
 type Work = Box<dyn FnOnce(Result<&mut Connection, DatabaseError>) -> (bool, Reply) + Send>;
 
 struct Job {
-    /// Sending fails if the caller has stopped waiting, and then the work is skipped.
+    /// Signals that the job has started. The send fails if the caller has stopped waiting, and the job is
+    /// then skipped.
     started: oneshot::Sender<()>,
     work: Work,
 }
@@ -35,10 +37,10 @@ pub struct Database {
 }
 
 impl Database {
-    /// Opens the database, creates or migrates its tables, and starts its threads.
+    /// Opens the database, creates or migrates its tables, and starts the worker threads.
     ///
     /// # Errors
-    /// It cannot be opened, or belongs to a later release.
+    /// The database cannot be opened, or its schema is from a later release.
     pub fn open(address: &str) -> Result<Self, DatabaseError> {
         let mut first = Connection::open(address)?;
         migrations::migrate(&mut first)?;
@@ -59,10 +61,12 @@ impl Database {
         Ok(Self { jobs })
     }
 
-    /// Runs work in a transaction. An error undoes it. Work that has not started when this future is dropped never runs.
+    /// Runs `work` in a transaction, which is rolled back on error. Work that has not started when this
+    /// future is dropped never runs.
     ///
     /// # Errors
-    /// Those of the work, or the database cannot do it. Only after [`DatabaseError::Commit`] may the work be stored.
+    /// `work` or the database failed. After [`DatabaseError::Commit`] the outcome is unknown; after any other
+    /// error nothing was stored.
     pub async fn run<T, E>(
         &self,
         work: impl FnOnce(&mut Connection) -> Result<T, E> + Send + 'static,
@@ -84,7 +88,8 @@ impl Database {
         let (started, mut start) = oneshot::channel();
         self.jobs.try_send(Job { started, work }).map_err(|_| DatabaseError::Overloaded)?;
         if tokio::time::timeout(QUEUE_TIME_LIMIT, &mut start).await.is_err() {
-            // A thread may have taken the job at this very moment.
+            // A worker may have started the job just as the timeout fired. Close the channel, then check once
+            // more.
             start.close();
             start.try_recv().map_err(|_| DatabaseError::Overloaded)?;
         }
@@ -116,14 +121,15 @@ fn run_group(connection: &mut Connection, group: Vec<Work>) {
             if has_savepoints {
                 connection.batch("SAVEPOINT job")?;
             }
-            // A panic over one payment must not stop the others. Its caller learns that the reply was dropped.
+            // A panic in one job must not stop the others. Its caller gets an error because the reply channel
+            // is dropped.
             let done = catch_unwind(AssertUnwindSafe(|| work(Ok(connection))));
             let (is_good, reply) = done.unwrap_or_else(|_| (false, Box::new(|_| {})));
             replies.push(reply);
             if has_savepoints {
                 connection.batch(if is_good { "RELEASE job" } else { "ROLLBACK TO job; RELEASE job" })?;
             } else if !is_good {
-                // The caller gets the work's own error instead.
+                // This error only triggers the rollback. The caller receives the job's own error.
                 return Err(DatabaseError::Unavailable("the transaction was rolled back".to_owned()));
             }
         }

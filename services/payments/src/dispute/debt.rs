@@ -1,5 +1,5 @@
-//! Debts: what an account owes after disputes and refunds. Money that it receives later pays them first, unless finance writes
-//! them off.
+//! Debts: what an account owes after disputes and refunds. A debt is collected from the account's later
+//! income, unless the finance team writes it off.
 
 use crate::ids::uuid_of;
 use crate::money::{Amount, Currency};
@@ -7,7 +7,8 @@ use crate::progress::Progress;
 use crate::time::Time;
 use std::time::Duration;
 
-/// How often an account without money is looked at. Payments that arrive for it are noticed at once.
+/// The interval between collection attempts on an empty account. An incoming payment triggers an attempt
+/// immediately.
 const PAUSE: Duration = Duration::from_secs(3600);
 
 /// An account that owes money in one currency.
@@ -17,40 +18,41 @@ pub struct Debtor {
     pub account: String,
     /// The currency.
     pub currency: Currency,
-    /// How much; not above zero if everything is paid. It is below zero for a while after an older backup was restored,
-    /// until the provider has reported the later disputes again.
+    /// The outstanding debt; zero or less when fully paid. It can be negative after a database restore, until
+    /// the provider has reported the lost disputes again.
     pub owed: Amount,
-    /// Since when.
+    /// When the account went into debt.
     pub since: Time,
-    /// Transfers that were tried. Each has an id of its own.
+    /// The number of collection transfers attempted. The next transfer's id is derived from this count.
     pub collections: u32,
     /// The sum of all write-offs.
     pub written_off: Amount,
-    /// An amount to write off, and who wants it why. It waits for the next collection, since one may be in flight.
+    /// A requested write-off: the amount, and a note with its author and reason. It is applied only when the
+    /// next collection completes, because one may be in flight.
     pub write_off: Option<(Amount, String)>,
-    /// When it goes on.
+    /// The due time, backoff and dead-letter state.
     pub progress: Progress,
 }
 
-/// Take what the account has, up to its debt.
+/// The action of collecting the account's available balance, up to the amount owed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Collect {
     /// The id of the transfer.
     pub transaction_id: String,
 }
 
-/// What happened.
+/// The result of a collection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// In the collection with this number, the account has paid so much; zero if it has nothing.
+    /// The collection with this number took this amount, which is zero if the account was empty.
     Collected(u32, Amount),
-    /// It has nothing, and no transfer was tried.
+    /// The account is empty, so no transfer was attempted.
     Empty,
-    /// There is no answer, or one that says to try again.
+    /// The request got no response, or a retryable error.
     Unanswered {
-        /// What is known of it.
+        /// A description of the failure.
         reason: String,
-        /// How long to wait at least.
+        /// The minimum delay before a retry.
         wait: Option<Duration>,
     },
 }
@@ -86,7 +88,8 @@ impl Debtor {
         self.progress.resume(now);
     }
 
-    /// Writes off up to this amount of what the account cannot pay now.
+    /// Requests a write-off of up to `amount`. It applies to the debt that remains after one more collection
+    /// attempt.
     pub fn request_write_off(&mut self, amount: Amount, reason: String, now: Time) {
         self.write_off = Some((amount, reason));
         self.progress.resume(now);
@@ -98,7 +101,7 @@ impl Debtor {
         uuid_of(&["write-off", &self.account, self.currency.code(), &self.written_off.to_plain_text()])
     }
 
-    /// Says what to do next. Store the state before you do it.
+    /// Returns a collection if one is due. The caller must persist the debtor before performing it.
     pub fn plan(&mut self, now: Time) -> Option<Collect> {
         if self.progress.is_waiting(now) || !self.is_in_debt() {
             return None;
@@ -113,13 +116,14 @@ impl Debtor {
         uuid_of(&["collect-debt", &self.account, self.currency.code(), &self.collections.to_string()])
     }
 
-    /// Takes an answer.
+    /// Applies the result of a collection attempt, and then any requested write-off.
     pub fn handle(&mut self, now: Time, input: Input) {
         let collected = match input {
             Input::Unanswered { reason, wait } => {
                 return self.progress.retry_later(&self.account, now, &reason, wait);
             }
-            // A process whose lease had ended reports what another one has stored.
+            // Ignore a stale result from a process whose lease expired. Another process has already recorded
+            // this collection.
             Input::Collected(number, _) if number != self.collections => return,
             Input::Collected(_, amount) => {
                 self.collections += 1;

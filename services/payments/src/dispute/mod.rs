@@ -1,6 +1,8 @@
-//! Disputes (chargebacks): a buyer's bank takes money back, and the sellers pay until the dispute is won.
+//! Disputes (chargebacks): the buyer's bank reclaims a payment. The sellers bear the cost, and are repaid if
+//! the dispute is won.
 //!
-//! This is a core, as `pay_in` is. The provider decides the dispute; evidence is sent at the provider's own pages.
+//! Like `pay_in`, this is a state machine without I/O. It only mirrors the provider's money movements:
+//! evidence is submitted, and the dispute decided, at the provider.
 //!
 //! ```text
 //!   the provider withdraws the money ──▶ whose sale was it? ──▶ each seller pays its part and of the fee
@@ -9,8 +11,8 @@
 //! ```
 //!
 //! # Invariants
-//! - What the provider has withdrawn is taken from the sellers once, also if they have less.
-//! - A dispute whose payment is unknown is stopped for an operator, never dropped.
+//! - The provider's withdrawal is charged to the sellers exactly once. A shortfall becomes a debt.
+//! - A withdrawal for an unknown payment is dead-lettered for an operator, never dropped.
 
 pub mod debt;
 mod parts;
@@ -22,22 +24,23 @@ use crate::progress::Progress;
 use crate::time::Time;
 use std::time::Duration;
 
-/// How often an open dispute is asked for, in case its webhook is lost.
+/// The interval for polling an open dispute, in case its webhook is lost.
 const POLL: Duration = Duration::from_secs(24 * 3600);
-/// How often its payment is looked for, and how many times. The report of a payment may come later than its dispute.
+/// The interval and maximum number of searches for a dispute's payment. The provider's report of the payment
+/// may arrive after the dispute.
 const SEARCH: Duration = Duration::from_secs(3600);
 const SEARCHES: u32 = 24;
 
-/// The state of a dispute, in the order in which they can follow each other.
+/// The status of a dispute. It only advances, in declaration order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DisputeStatus {
-    /// The buyer's bank asks. No money has moved.
+    /// The buyer's bank has opened an inquiry. No money has moved.
     Inquiry,
     /// The inquiry ended without a dispute.
     InquiryClosed,
     /// The seller can send evidence.
     EvidenceDue,
-    /// The bank decides.
+    /// The bank is reviewing the evidence.
     UnderReview,
     /// The buyer keeps the money.
     Lost,
@@ -56,7 +59,7 @@ impl DisputeStatus {
         (Self::Won, "WON"),
     ];
 
-    /// Whether the provider may still change it.
+    /// Whether the dispute still awaits a decision.
     #[must_use]
     pub fn is_open(self) -> bool {
         matches!(self, Self::Inquiry | Self::EvidenceDue | Self::UnderReview)
@@ -68,17 +71,17 @@ impl DisputeStatus {
 pub struct Transaction {
     /// Its amount in the currency of the balance, without fees. `None` before schema 6.
     pub in_balance: Option<(Amount, Currency)>,
-    /// What has come back of the disputed amount with it and the earlier ones. Below zero if more was withdrawn. `None` if
-    /// they have several currencies, until a person says how much it is.
+    /// The cumulative part of the disputed amount returned, up to and including this transaction. Negative if
+    /// more was withdrawn. If the transactions mix currencies, this is `None` until staff enter the amount.
     pub returned: Option<Amount>,
-    /// The same for the fee.
+    /// The cumulative part of the fee returned, up to and including this transaction.
     pub returned_fee: Amount,
 }
 
-/// Money that a buyer's bank takes back.
+/// A chargeback: a payment that the buyer's bank reclaims.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dispute {
-    /// The provider's id.
+    /// The provider's id of the dispute.
     pub id: String,
     /// The provider's id of the payment.
     pub payment: String,
@@ -94,49 +97,50 @@ pub struct Dispute {
     pub transactions: Vec<Transaction>,
     /// The order to which staff have assigned it.
     pub order: Option<String>,
-    /// Its state.
+    /// The dispute's status at the provider.
     pub status: DisputeStatus,
-    /// What the buyer says, in the provider's words.
+    /// The provider's reason code for the buyer's claim.
     pub reason: String,
-    /// Until when evidence can be sent.
+    /// The deadline for submitting evidence.
     pub evidence_due: Option<Time>,
-    /// Who pays.
+    /// The shares of the accounts that bear the dispute.
     pub parts: Vec<Part>,
     /// An operator has found that the payment belongs to another program.
     pub is_foreign: bool,
-    /// How often its payment was looked for.
+    /// The number of unsuccessful searches for the disputed payment.
     pub searches: u32,
-    /// When the provider is asked for it, or its payment is looked for.
+    /// When to poll the provider next, or to search for the payment again.
     pub next_poll: Option<Time>,
     /// When the provider has opened it.
     pub created_at: Time,
-    /// When it goes on.
+    /// The due time, backoff and dead-letter state.
     pub progress: Progress,
 }
 
-/// What to do next.
+/// The next step that the executor must perform for a dispute. An index refers to the dispute's `parts`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
     /// Find the sellers of the payment.
     Locate,
-    /// Take what a seller has, up to its part.
+    /// Debit the account's available balance, up to its share.
     Take(usize),
-    /// Book what is missing as a debt, and the fee.
+    /// Book the fee, and book any shortfall as a debt.
     Settle(usize),
-    /// Follow the provider's next transaction: give back, or add a debt.
+    /// Apply the provider's next transaction to this part, by repaying the account or adding to its debt.
     Adjust(usize),
-    /// Ask the provider for its state.
+    /// Poll the dispute's state at the provider.
     Ask,
 }
 
-/// What a provider says of a dispute.
+/// A dispute as reported by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DisputeReport {
-    /// The provider's id.
+    /// The provider's id of the dispute.
     pub id: String,
     /// The provider's id of the payment.
     pub payment: String,
-    /// What the provider has withdrawn at first, or the disputed amount before that.
+    /// The amount of the provider's first withdrawal, or the disputed amount if nothing has been withdrawn
+    /// yet.
     pub amount: Amount,
     /// The currency.
     pub currency: Currency,
@@ -144,40 +148,41 @@ pub struct DisputeReport {
     pub fee: Option<Amount>,
     /// The provider's transactions, the oldest first.
     pub transactions: Vec<Transaction>,
-    /// Its state.
+    /// The dispute's status.
     pub status: DisputeStatus,
-    /// What the buyer says.
+    /// The provider's reason code for the buyer's claim.
     pub reason: String,
-    /// Until when evidence can be sent.
+    /// The deadline for submitting evidence.
     pub evidence_due: Option<Time>,
     /// When it was opened.
     pub created_at: Time,
 }
 
-/// What happened.
+/// A response or event that drives the dispute state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The provider reports it: as an answer, or by a webhook in any order.
+    /// The provider reported the dispute, in a response or a webhook. Webhooks can arrive out of order.
     Report(DisputeReport),
-    /// The checkout, and who pays if the money was withdrawn.
+    /// The payment was found. Carries its checkout id and, if the money has been withdrawn, the parts that
+    /// bear the dispute.
     Located(String, Vec<Part>),
     /// No payment with this id is known.
     NotLocated,
-    /// The seller of this part has paid so much.
+    /// The account of the part at this index was debited by this amount.
     Taken(usize, Amount),
     /// The debt and the fee of this part are booked.
     Settled(usize),
-    /// This part has followed the provider's transaction at this position.
+    /// A provider transaction (the second index) was applied to a part (the first index).
     Adjusted(usize, u32),
     /// The wallet refuses a transfer of this part.
     TransferRefused(usize, String),
-    /// The provider refuses something that it should do.
+    /// The provider permanently rejected a request.
     Refused(String),
-    /// There is no answer, or one that says to try again.
+    /// The request got no response, or a retryable error.
     Unanswered {
-        /// What is known of it.
+        /// A description of the failure.
         reason: String,
-        /// How long to wait at least.
+        /// The minimum delay before a retry.
         wait: Option<Duration>,
     },
 }
@@ -209,20 +214,21 @@ impl Dispute {
         new
     }
 
-    /// What the provider has returned of the amount and of the fee. `None` until that is known of a second transaction.
+    /// How much of the amount and the fee the provider has returned. `None` until a transaction after the
+    /// initial withdrawal has a known amount.
     #[must_use]
     pub fn returned(&self) -> Option<Cost> {
         let mut later = self.transactions.iter().skip(1).rev();
         later.find_map(|last| Some(Cost { amount: last.returned?, fee: last.returned_fee }))
     }
 
-    /// Whether a person must say how much the provider has returned.
+    /// Whether staff must enter the returned amount, because the provider's transactions mix currencies.
     #[must_use]
     pub fn needs_returned_amount(&self) -> bool {
         self.transactions.iter().any(|transaction| transaction.returned.is_none())
     }
 
-    /// A person says how much the provider has returned in all.
+    /// Records the total that the provider has returned, as entered by staff, and resumes the dispute.
     pub fn set_returned(&mut self, amount: Amount, now: Time) {
         for transaction in &mut self.transactions {
             transaction.returned.get_or_insert(amount);
@@ -230,7 +236,7 @@ impl Dispute {
         self.resume(now);
     }
 
-    /// Says what to do next. Store the state before you do it.
+    /// Returns the next action. The caller must persist the dispute before performing it.
     pub fn plan(&mut self, now: Time) -> Option<Action> {
         if self.progress.is_waiting(now) {
             return None;
@@ -249,7 +255,7 @@ impl Dispute {
             return None;
         }
         if self.checkout.is_none() {
-            // The first search comes at once.
+            // The first search does not wait for `next_poll`.
             if self.searches == 0 || (is_due && self.searches < SEARCHES) {
                 return Some(Action::Locate);
             }
@@ -265,7 +271,8 @@ impl Dispute {
             }
             return None;
         }
-        // The fee is known only once the money was withdrawn.
+        // The parts depend on the fee, which is known only after the withdrawal. Locate the payment again to
+        // compute them.
         if self.fee.is_some() && self.parts.is_empty() && !self.amount.is_zero() {
             return Some(Action::Locate);
         }
@@ -287,14 +294,14 @@ impl Dispute {
         }
         let awaits_money = self.status == DisputeStatus::Won && self.transactions.len() == 1;
         if !self.status.is_open() && !awaits_money {
-            // Nothing more happens, unless a file says so.
+            // Stop polling a closed dispute, unless reconciliation has requested a poll through `ask_again`.
             self.next_poll = self.next_poll.filter(|at| *at <= now);
             return self.next_poll.map(|_| Action::Ask);
         }
         is_due.then_some(Action::Ask)
     }
 
-    /// Takes an answer or an event. Both may come twice, late and in any order.
+    /// Applies a response or an event. Inputs may be duplicated, delayed or reordered.
     pub fn handle(&mut self, now: Time, input: Input) {
         if let Input::Unanswered { reason, wait } = input {
             return self.progress.retry_later(&self.id, now, &reason, wait);
@@ -343,13 +350,13 @@ impl Dispute {
     }
 
     fn handle_report(&mut self, now: Time, report: DisputeReport) {
-        // Webhooks come in any order: a state never goes back.
+        // Webhooks arrive out of order, so never move the status backwards.
         if report.status >= self.status {
             self.status = report.status;
             self.evidence_due = report.evidence_due;
             self.reason = report.reason;
         }
-        // The fee of the withdrawal counts: a later report may have it returned.
+        // Keep the amount and fee of the initial withdrawal. A later report may show the fee as returned.
         if self.fee.is_none() {
             (self.amount, self.fee) = (report.amount, report.fee);
         }
@@ -360,7 +367,7 @@ impl Dispute {
         }
     }
 
-    /// The provider's files show something that is not known here: it is asked at once.
+    /// Schedules an immediate poll, because the provider's files show something that our records lack.
     pub fn ask_again(&mut self, now: Time) {
         self.next_poll = Some(now);
         if self.progress.stopped.is_none() {
@@ -368,7 +375,8 @@ impl Dispute {
         }
     }
 
-    /// An operator has found that the payment belongs to another program. `false` if it is known here.
+    /// Marks the dispute as belonging to another program, at an operator's request. Returns `false` if the
+    /// payment is one of ours.
     pub fn give_up(&mut self, now: Time) -> bool {
         self.is_foreign = self.checkout.is_none();
         if self.is_foreign {
@@ -377,7 +385,7 @@ impl Dispute {
         self.is_foreign
     }
 
-    /// Goes on after an operator has looked at it.
+    /// Resumes the dispute at an operator's request, and restarts the search for its payment if needed.
     pub fn resume(&mut self, now: Time) {
         self.progress.resume(now);
         self.searches = 0;

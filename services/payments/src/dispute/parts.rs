@@ -1,7 +1,9 @@
-//! Who pays a dispute, and what each of them gets or pays when the provider moves money again.
+//! Splits a dispute into parts, one per paying account, and computes each part's share of the provider's
+//! later transactions.
 //!
-//! The first parts follow all of the provider's transactions. When staff assign the dispute to an order, further parts move only
-//! the difference. So a restored backup that lacks the assignment repeats transfers that the wallet knows, and no seller is paid twice.
+//! The original parts apply every provider transaction, even after staff assign the dispute to one order. An
+//! assignment adds parts that transfer only the difference. If a database restore loses the assignment, the
+//! service therefore repeats only transfers that the wallet deduplicates, and no seller is paid twice.
 
 use super::Dispute;
 use crate::ids::uuid_of;
@@ -10,16 +12,16 @@ use crate::pay_in::Order;
 use crate::time::Time;
 use std::ops::Sub;
 
-/// How far a seller's part is.
+/// The progress of one account's part of a dispute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PartState {
-    /// It is to be taken.
+    /// The account has not been debited yet.
     Due,
-    /// The seller has paid what it had.
+    /// The account has been debited as far as its balance allowed.
     Taken,
-    /// The rest is a debt, and the accounts of the service are balanced.
+    /// Any shortfall is booked as a debt, and the service's own accounts are balanced.
     Settled,
-    /// The provider has returned all of it, and the seller has that.
+    /// The provider has returned the whole amount, and the account has been repaid.
     GivenBack,
 }
 
@@ -33,28 +35,29 @@ impl PartState {
     ];
 }
 
-/// What one seller pays.
+/// One account's share of a dispute.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Part {
-    /// The order. It is empty for money that no seller received, which the service's account for fees pays.
+    /// The order id. Empty for money that no seller received, which is charged to the service's fee account.
     pub order: String,
     /// The seller's account, or the marketplace's.
     pub account: String,
-    /// It is the marketplace's part of the order.
+    /// Whether this part covers the marketplace's commission on the order.
     pub is_commission: bool,
-    /// Its part of the disputed amount.
+    /// The account's share of the disputed amount.
     pub amount: Amount,
-    /// Its part of the fee.
+    /// The account's share of the provider's fee.
     pub fee: Amount,
-    /// How far it is.
+    /// The part's progress.
     pub state: PartState,
-    /// What the seller had. The rest is a debt.
+    /// The amount actually debited from the account. The shortfall becomes a debt.
     pub taken: Amount,
-    /// How often staff had assigned the dispute to an order when this part was made.
+    /// The staff assignment that created this part, counting from 1. Zero for the original parts.
     pub assignment: u32,
-    /// How many of the provider's transactions it has followed, once it is settled.
+    /// The number of provider transactions applied to this part. Meaningful once the part is settled.
     pub applied: u32,
-    /// Transfers that the wallet has refused for good. Their ids are used up.
+    /// The number of transfers that the wallet rejected permanently. Each consumed its transfer id, so the
+    /// next id is derived from this count.
     pub refusals: u32,
 }
 
@@ -65,7 +68,7 @@ impl Part {
         self.order.is_empty()
     }
 
-    /// What distinguishes it from the dispute's other parts.
+    /// A name that is unique among the dispute's parts, used to derive transfer ids.
     #[must_use]
     pub fn name(&self) -> String {
         let name = if self.is_commission { format!("{}+commission", self.order) } else { self.order.clone() };
@@ -76,13 +79,13 @@ impl Part {
         (&self.order, self.is_commission) == (&other.order, other.is_commission)
     }
 
-    /// The name of the step in which it follows the provider's next transaction.
+    /// The step name in the id of the transfer that applies the provider's next transaction to this part.
     #[must_use]
     pub fn next_step(&self) -> String {
         if self.applied == 1 { "give-back".to_owned() } else { format!("give-back-{}", self.applied) }
     }
 
-    /// Splits off what the marketplace has received of this part. The fee stays with the seller.
+    /// Splits the marketplace's commission off into a part of its own. The fee stays with the seller.
     #[must_use]
     pub fn split_commission(&mut self, order: &Order, currency: Currency) -> Option<Self> {
         let commission = order.commission.as_ref()?;
@@ -110,14 +113,15 @@ impl Part {
         self.total() - self.taken
     }
 
-    /// The id of one of its transfers: `take`, `settle` or its [next step](Self::next_step).
+    /// The transfer id for one step of this part: `take`, `settle` or the [next step](Self::next_step).
     #[must_use]
     pub fn transaction_id(&self, dispute: &str, step: &str) -> String {
         uuid_of(&["dispute", dispute, &self.name(), step, &self.refusals.to_string()])
     }
 }
 
-/// Divides a disputed amount and its fee among orders, in proportion to what each seller has of them. No unit is lost.
+/// Splits a disputed amount and its fee pro rata among `orders`, given as (order id, account, remaining
+/// amount). Nothing is lost to rounding.
 #[must_use]
 pub fn divide(
     orders: &[(String, String, Amount)],
@@ -128,7 +132,8 @@ pub fn divide(
     let weights: Vec<Amount> = orders.iter().map(|(_, _, left)| *left).collect();
     let amounts = amount.divide(&weights, currency).into_iter().zip(fee.divide(&weights, currency));
     let part = |((order, account, _), (amount, fee)): (&(String, String, Amount), (Amount, Amount))| {
-        // The account for fees pays the provider's fee anyway, and may go below zero.
+        // Money that no seller received is charged to the fee account. That account bears the provider's fee
+        // anyway and may be overdrawn, so the part needs neither a fee nor a `Take` step.
         let (fee, state) =
             if order.is_empty() { (Amount::ZERO, PartState::Taken) } else { (fee, PartState::Due) };
         Part {
@@ -150,9 +155,9 @@ pub fn divide(
 /// A part of the disputed amount and of the fee.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cost {
-    /// Of the amount.
+    /// The share of the disputed amount.
     pub amount: Amount,
-    /// Of the fee.
+    /// The share of the provider's fee.
     pub fee: Amount,
 }
 
@@ -164,7 +169,7 @@ impl Sub for Cost {
 }
 
 impl Cost {
-    /// Both together.
+    /// The amount plus the fee.
     #[must_use]
     pub fn total(self) -> Amount {
         self.amount + self.fee
@@ -172,13 +177,13 @@ impl Cost {
 }
 
 impl Dispute {
-    /// Who pays now.
+    /// The parts that currently bear the dispute: the non-zero parts of the latest assignment.
     pub fn payers(&self) -> impl Iterator<Item = &Part> {
         let last = self.parts.last().map(|part| part.assignment);
         self.parts.iter().filter(move |part| Some(part.assignment) == last && !part.total().is_zero())
     }
 
-    /// What a part bears after the provider's first `count` transactions.
+    /// The net cost of the part at `index` after the provider's first `count` transactions.
     pub(super) fn cost(&self, index: usize, count: u32) -> Cost {
         let Some(last) = self.transactions.iter().take(count as usize).next_back() else {
             return Cost::default();
@@ -196,7 +201,8 @@ impl Dispute {
         }
     }
 
-    /// What a part gets for the next transaction that it has not followed yet; below zero: what it pays.
+    /// The amount that the part at `index` receives from its next unapplied provider transaction. Negative if
+    /// it must pay.
     #[must_use]
     pub fn next_change(&self, index: usize) -> Cost {
         let part = &self.parts[index];
@@ -205,7 +211,8 @@ impl Dispute {
         change(index) - self.parts.iter().position(is_former).map(change).unwrap_or_default()
     }
 
-    /// From now on these parts pay it, since it is about this order.
+    /// Assigns the dispute to `order`, so that `parts` bear it from now on. Former payers that are not among
+    /// them get a zero part, which repays them.
     pub fn assign(&mut self, order: &str, mut parts: Vec<Part>, now: Time) {
         let assignment = self.parts.last().map_or(0, |part| part.assignment) + 1;
         let freed = self.payers().filter(|former| !parts.iter().any(|part| part.is_same_payer(former)));

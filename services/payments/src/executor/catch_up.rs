@@ -1,8 +1,8 @@
-//! Reads what the provider has done without this service knowing it: webhooks may have been lost, or an older backup of the
-//! database restored.
+//! Catches up on provider activity that the database lacks because webhooks were lost or a backup was
+//! restored.
 //!
-//! It runs beside payments, and each list is read independently. Only steps that could charge a buyer twice, or the wrong seller,
-//! wait for the lists that they depend on.
+//! Catch-up runs concurrently with payments, and reads each provider list independently. Only steps that
+//! could charge a buyer twice, or charge the wrong seller, wait for the lists they depend on.
 
 use super::{App, lists, set_up};
 use crate::database::{Connection, DatabaseError, readings};
@@ -12,17 +12,18 @@ use futures_util::future::{join_all, select_all};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How long all work waits for the lists, which usually take a fraction of it.
+/// How long all work waits for the provider's lists when catch-up begins. Reading them usually takes a
+/// fraction of this.
 const HEAD_START: Duration = Duration::from_secs(5);
-/// The first and the longest pause after a failure.
+/// The initial and maximum backoff after a failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
-/// How often the time up to which a list is known is stored.
+/// How often a list's watermark (the time up to which it is known) is persisted.
 const NOTE_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the lists are read again, in case webhooks are lost.
 const LISTING_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// How far catching up is.
+/// The progress of catching up on the provider's lists.
 #[derive(Debug)]
 pub struct CatchUp(Mutex<State>);
 
@@ -42,7 +43,7 @@ impl State {
 }
 
 impl CatchUp {
-    /// Nothing is read yet.
+    /// Creates the initial state, in which no list has been read.
     #[must_use]
     pub fn new(now: Time) -> Self {
         Self(Mutex::new(State::new(now)))
@@ -56,8 +57,9 @@ impl CatchUp {
         self.state().unread.iter().all(|(unread, _)| *unread != listing)
     }
 
-    /// `None` while all work waits. Otherwise unpaid checkouts from before the returned time still do: their buyers may have paid
-    /// on a page that the database lacks.
+    /// Returns `None` while all work must wait for catch-up. Otherwise returns a cutoff: unpaid checkouts
+    /// created before it must still wait, because their buyers may have paid in a session that the database
+    /// lacks.
     pub(super) fn unpaid_wait_before(&self, now: Time) -> Option<Time> {
         let state = self.state();
         let is_late = now.since(state.began) > HEAD_START;
@@ -73,7 +75,7 @@ impl CatchUp {
         Some(before)
     }
 
-    /// Since when it is catching up, and what is missing. `None` once it has read all lists.
+    /// When catch-up began, and a description of what is still missing. `None` once all lists have been read.
     #[must_use]
     pub fn report(&self) -> Option<(Time, String)> {
         let state = self.state();
@@ -88,7 +90,7 @@ impl CatchUp {
     }
 }
 
-/// Catches up, and begins again whenever an older backup was restored.
+/// Runs catch-up, and restarts it whenever a database restore is detected.
 pub(super) async fn run(app: Arc<App>) {
     loop {
         while let Err(reason) = prepare(&app).await {
@@ -123,7 +125,8 @@ async fn check_hourly(app: &App) {
     }
 }
 
-/// Tries to read what is missing of a list, and returns up to when it is known then.
+/// Makes one attempt to read the unread part of a list. On success, returns the time up to which the list is
+/// now known.
 async fn attempt(app: &App, listing: Listing) -> Option<Time> {
     let result = lists::read_missing(app, listing).await;
     let unread = &mut app.catch_up.state().unread;
@@ -140,7 +143,7 @@ async fn attempt(app: &App, listing: Listing) -> Option<Time> {
     result.ok()
 }
 
-/// Keeps a list up to date. Returns when an older backup was restored.
+/// Keeps a list up to date. Returns only on detecting a database restore.
 async fn follow(app: &App, listing: Listing, mut first: Option<Time>) {
     let mut pause = FIRST_PAUSE;
     let mut noted = loop {
@@ -151,10 +154,10 @@ async fn follow(app: &App, listing: Listing, mut first: Option<Time>) {
         pause = (2 * pause).min(LONGEST_PAUSE);
         first = attempt(app, listing).await;
     };
-    // The process before this one may have ended just before its next reading.
+    // Look back two intervals, because the previous process may have exited just before its next pass.
     let (mut since, mut due) = (app.now().before(2 * LISTING_INTERVAL), Time(0));
     loop {
-        // Each open page is polled anyway.
+        // Checkout sessions need no periodic pass, because each open one is polled individually.
         if listing != Listing::Pages && app.now() >= due {
             due = app.now().after(LISTING_INTERVAL);
             match lists::read_again(app, listing, since).await {

@@ -113,8 +113,9 @@ async fn ask(dispute: &Dispute, app: &App) -> (Input, Note) {
     provider_calls::ask(app, app.provider.dispute_request(&dispute.id), read, unanswered).await
 }
 
-/// Takes what an account has, up to an amount, and says how much it was. The wallet knows it under this id, also if the
-/// amount was another one before an older backup of the database was restored.
+/// Debits the account's available balance, up to the transfer's amount, and returns the amount taken. The id
+/// is looked up first, because the wallet may have executed it with a different amount before a database
+/// restore.
 async fn take_available(app: &App, transfer: &Transfer) -> Result<Amount, NoAnswer> {
     let taken = async || {
         let known = app.wallet.find(&transfer.transaction_id).await?;
@@ -134,7 +135,7 @@ async fn take_available(app: &App, transfer: &Transfer) -> Result<Amount, NoAnsw
                 || NoAnswer { reason: "the wallet does not show the transfer yet".to_owned(), wait: None };
             taken().await?.ok_or_else(missing)
         }
-        // It has nothing, may pay nothing, or is not known.
+        // The account is empty, barred from paying, or unknown.
         WalletAnswer::Refused(_) => Ok(Amount::ZERO),
         WalletAnswer::Unanswered { reason, wait } => Err(NoAnswer { reason, wait }),
     }
@@ -151,7 +152,8 @@ async fn take(dispute: &Dispute, app: &App, part: &Part) -> Result<Amount, NoAns
     take_available(app, &transfer).await
 }
 
-/// The clearing account gets the disputed amount in all, the account for fees the fee, and the rest is a debt.
+/// Settles a part so that the clearing account ends up with the disputed amount and the fee account with the
+/// fee. Whatever the seller could not pay is booked as a debt.
 async fn settle(dispute: &Dispute, app: &App, index: usize) -> Result<Input, NoAnswer> {
     let part = &dispute.parts[index];
     let payer = if part.is_unowned() { FEES } else { DEBTS };
@@ -194,7 +196,8 @@ async fn move_legs(app: &App, transfer: &LegsTransfer, index: usize, done: Input
     }
 }
 
-/// A debtor's id in stories and leases: the currency, then the account, which may hold any character.
+/// Parses a debtor's id as used in histories and leases: `CURRENCY/ACCOUNT`. The account comes last because
+/// it may contain any character.
 fn parse_debtor(id: &str) -> Option<(Currency, &str)> {
     let (code, account) = id.split_once('/')?;
     Some((Currency::from_code(code)?, account))

@@ -1,4 +1,5 @@
-//! What the provider reports by itself: stored, then applied to its checkout, pay-out, dispute or connected account.
+//! Handles the provider's events. Each is stored, deduplicated by its id, and applied to its checkout,
+//! pay-out, dispute or connected account. An event that cannot be applied yet is kept for replay.
 
 use super::flows::{self, Flow, House};
 use crate::charges;
@@ -12,10 +13,11 @@ use crate::provider::{Event, Provider, Report};
 use crate::shop_webhooks::events;
 use crate::time::Time;
 
-/// Applies an event or a buyer's wish. What follows from it is left to the executor.
+/// Applies a provider event or a buyer's request to a checkout. Any follow-up action is left to the executor.
+/// Returns `false` if the checkout is unknown.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn apply(
     connection: &mut Connection,
     id: &str,
@@ -31,10 +33,10 @@ pub fn apply(
     Ok(true)
 }
 
-/// Keeps an event, and applies it if what it is about is known. `false` if it came before.
+/// Stores an event, and applies it if its subject is known. Returns `false` for a duplicate.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn receive(
     connection: &mut Connection,
     provider: &str,
@@ -76,11 +78,11 @@ pub fn receive(
 /// What became of an event.
 #[derive(Debug, PartialEq, Eq)]
 enum Handled {
-    /// It was applied, and belongs to this story.
+    /// The event was applied, and belongs in the history with this key.
     InStory(String),
     /// Nothing more is to be done.
     Done,
-    /// It is applied later, if ever.
+    /// The event cannot be applied yet, and is kept for replay.
     Later,
 }
 
@@ -93,7 +95,7 @@ fn receive_page(
 ) -> Result<Handled, DatabaseError> {
     let mut checkout = checkouts::load(connection, id)?;
     if checkout.is_none() && page.is_own {
-        // Waits for a request that is creating the checkout at this moment.
+        // Block on any concurrent request that is creating this checkout, then load it again.
         checkouts::digest_of(connection, id)?;
         checkout = checkouts::load(connection, id)?;
     }
@@ -112,7 +114,8 @@ fn receive_page(
     }
 }
 
-/// Applies the reports of pages that were opened for a checkout which a restored backup lacked, now that it is known again.
+/// Replays the stored session events of a checkout that was lost in a database restore and has now been
+/// resent by the shop.
 pub(crate) fn replay_pages(
     connection: &mut Connection,
     provider: &dyn Provider,
@@ -151,8 +154,8 @@ fn receive_refund(
     Ok(Handled::Later)
 }
 
-/// Applies the reports of refunds that were not sent from this database, in the order in which the provider made them.
-/// `false` if there are none.
+/// Replays the stored reports of refunds that this database did not originate, in the order in which the
+/// provider created them. Returns whether any were applied.
 pub(super) fn replay_refunds(
     connection: &mut Connection,
     provider: &dyn Provider,
@@ -190,7 +193,7 @@ fn receive_pay_out(
 ) -> Result<Handled, DatabaseError> {
     let change = |pay_out: &mut PayOut| pay_out.handle(now, pay_out::Input::Report(report.clone()));
     if !flows::apply(connection, &report.id, house, now, change)? {
-        // An older backup of the database was restored.
+        // The pay-out is ours but unknown, so it was lost in a database restore. Rebuild it from the report.
         let found = PayOut::of_report(report.clone(), now);
         pay_outs::create(connection, &found)?;
         if let Some(created) = pay_outs::load(connection, &found.id)? {
@@ -210,7 +213,7 @@ fn receive_dispute(
     if !flows::apply(connection, &report.id, house, now, change)? {
         let new = Dispute::new(report.clone(), now);
         if !disputes::create(connection, &new)? {
-            // Another event of the same dispute was faster.
+            // A concurrent event created the dispute first.
             flows::apply(connection, &report.id, house, now, change)?;
         } else if let Some(created) = disputes::load(connection, &new.id)? {
             new.store(&created, connection, house, now)?;

@@ -1,5 +1,9 @@
-//! Pay-outs, disputes and debts: three kinds of work that go on in the same way. What differs is the state machine, its
-//! table, and how an action is carried out.
+//! The shared driver for pay-outs, disputes and debts. They differ only in their state machine, their table,
+//! and how an action is performed.
+//!
+//! A worker leases a due row. In one database transaction it then applies the last response and plans the
+//! next action, and only afterwards performs that action. If the process dies, another continues when the
+//! lease expires.
 
 use super::leases::{self, LEASE};
 use super::{App, CONCURRENCY};
@@ -14,21 +18,21 @@ use std::fmt::Debug;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// The service's accounts that such work needs.
+/// The service's own wallet accounts that flows book against.
 #[derive(Clone, Debug)]
 pub(crate) struct House {
     pub(crate) clearing: String,
 }
 
-/// A state machine with its table.
+/// A persisted state machine that the executor drives: a pay-out, a dispute or a debtor.
 pub(crate) trait Flow: Clone + Send + Sync + 'static {
     type Action: Clone + Debug + Send + Sync + 'static;
     type Input: Clone + Send + Sync + 'static;
-    /// What its story is kept under, before the id.
+    /// The prefix of this flow's history keys, as in `pay-out/ID`.
     const KIND: &'static str;
-    /// Takes what is due at `$1` until `$2`, at most `$3`, and returns the ids.
+    /// SQL that leases up to `$3` rows due at time `$1` until time `$2`, and returns their ids.
     const CLAIM: &'static str;
-    /// Changes the end of the lease of `$1` to `$2`.
+    /// SQL that sets the lease expiry of row `$1` to `$2`.
     const LEASE: &'static str;
 
     fn load(connection: &mut Connection, id: &str) -> Result<Option<Self>, DatabaseError>;
@@ -42,20 +46,21 @@ pub(crate) trait Flow: Clone + Send + Sync + 'static {
     fn plan(&mut self, now: Time) -> Option<Self::Action>;
     fn handle(&mut self, now: Time, input: Self::Input);
     fn stopped(&self) -> Option<&str>;
-    /// An action in words, for the story.
+    /// Describes an action for the flow's history.
     fn describe(&self, action: &Self::Action) -> Note;
-    /// Does it, and returns the answer with its text for the story.
+    /// Performs an action. Returns the resulting input and a note for the flow's history.
     fn carry_out(&self, app: &App, action: &Self::Action)
     -> impl Future<Output = (Self::Input, Note)> + Send;
 }
 
-/// The key of a story.
+/// The key under which a flow's history is stored.
 #[must_use]
 pub(crate) fn story_of<F: Flow>(id: &str) -> String {
     format!("{}/{id}", F::KIND)
 }
 
-/// Applies something, and leaves what follows from it to the executor. `false` if it is not known.
+/// Loads a flow, applies `change` and stores the result. Any follow-up action is left to the executor.
+/// Returns `false` if `id` is unknown.
 pub(crate) fn apply<F: Flow>(
     connection: &mut Connection,
     id: &str,
@@ -70,10 +75,11 @@ pub(crate) fn apply<F: Flow>(
     Ok(true)
 }
 
-/// Begins to work at everything that is due.
+/// Leases due pay-outs, disputes and debts, and spawns a worker for each.
 pub(super) async fn start_due(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), DatabaseError> {
     claim::<PayOut>(app, places).await?;
-    // Who pays a dispute depends on the payments and refunds that a restored backup lacks.
+    // Disputes wait until payments and refunds have caught up. These determine who pays, and a restored
+    // database may lack some.
     if [Listing::Pages, Listing::Refunds].into_iter().all(|listing| app.catch_up.has_read(listing)) {
         claim::<Dispute>(app, places).await?;
     }
@@ -103,7 +109,7 @@ async fn claim<F: Flow>(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), D
     Ok(())
 }
 
-/// Works at one until it has to wait.
+/// Drives one flow until it has no action due.
 async fn work<F: Flow>(app: &App, id: &str) -> Result<(), DatabaseError> {
     let mut answered: Option<(F::Input, Note)> = None;
     loop {
@@ -116,7 +122,7 @@ async fn work<F: Flow>(app: &App, id: &str) -> Result<(), DatabaseError> {
     }
 }
 
-/// Stores an answer, and returns what to do next.
+/// Applies the last response, plans the next action, and persists the new state.
 fn advance<F: Flow>(
     connection: &mut Connection,
     id: &str,
@@ -143,7 +149,7 @@ fn advance<F: Flow>(
     Ok(action.map(|action| (after, action)))
 }
 
-/// The note for a story when the wallet did not answer.
+/// The history note for a wallet request that got no response.
 pub(super) fn unanswered(reason: &str) -> Note {
     Fact::Unanswered.note(format!("no answer of the wallet: {reason}"))
 }

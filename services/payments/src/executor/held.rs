@@ -1,4 +1,5 @@
-//! Decides what of a payment is held back, and moves money between sellers, the marketplace and the accounts of the service.
+//! Decides how much of a payment is held back, and moves money between sellers, the marketplace and the
+//! service's accounts. A split is one multi-leg transfer, so it is atomic.
 
 use super::App;
 use crate::database::{Connection, DatabaseError, ledger_entries};
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 /// The account for money that sellers get later.
 pub const HELD: &str = "payments-held";
 
-/// Sets what each seller gets later. The buyer's money has just been accepted, and nothing is transferred yet.
+/// Sets each order's held-back amount. Called when the buyer's payment is accepted, before any transfer.
 pub(super) fn hold_back(
     connection: &mut Connection,
     policy: HoldBack,
@@ -20,7 +21,8 @@ pub(super) fn hold_back(
     now: Time,
 ) -> Result<(), DatabaseError> {
     let Checkout { orders, currency, .. } = checkout;
-    // What each seller may still have at once, in the order in which transactions wait for each other.
+    // How much more each seller may receive immediately. The map is sorted, so concurrent transactions lock
+    // sellers in the same order.
     let mut left: BTreeMap<String, Amount> =
         orders.iter().map(|order| (order.seller.clone(), Amount::ZERO)).collect();
     for (seller, left) in &mut left {
@@ -40,16 +42,17 @@ pub(super) fn hold_back(
     Ok(())
 }
 
-/// What the wallet holds back of a transfer that it has carried out. `None` if it does not know the transfer. An older backup
-/// of the database may have been restored: then the same transfer could be planned with other parts.
+/// The amount that an already executed transfer moved to the held account, or `None` if the wallet has not
+/// executed it. After a database restore, the same transfer may be planned with a different split, and the
+/// wallet's version is authoritative.
 pub(super) async fn held_before(app: &App, transaction_id: &str) -> Result<Option<Amount>, NoAnswer> {
     let known = app.wallet.find(transaction_id).await?.filter(|known| known.state.is_some());
     let part = |(account, amount): &(String, Amount)| if account == HELD { *amount } else { Amount::ZERO };
     Ok(known.map(|known| known.legs.iter().map(part).sum()))
 }
 
-/// Transfers money between a seller and the clearing account: all of it, or what is left beside the marketplace's part and
-/// what is held back.
+/// Transfers money between a seller and the clearing account. The `commission` and `held` parts become
+/// separate legs, and the seller's leg is the remainder.
 pub(super) async fn move_money(
     app: &App,
     transfer: Transfer,
@@ -64,7 +67,7 @@ pub(super) async fn move_money(
     let marketplace = marketplace.map_or("", |commission| commission.account.as_str()).to_owned();
     let commission = if marketplace.is_empty() { Amount::ZERO } else { commission };
     let Transfer { transaction_id, from, to, amount, currency } = transfer;
-    // Of a credit the others receive a part, of a refund they pay one.
+    // The marketplace and the held account receive their parts of a credit, and pay their parts of a refund.
     let own = amount - commission - held;
     let legs = if from == app.clearing() {
         vec![(from, -amount), (to, own), (marketplace, commission), (HELD.to_owned(), held)]

@@ -1,18 +1,19 @@
-//! What keeps a step of a payment together: the lease that reserves it for this process, and patience with the database.
+//! Keeps a payment step from being interrupted: renews this process's lease during slow requests, and retries
+//! storing the response through short database outages.
 
 use super::App;
 use crate::database::{Connection, DatabaseError};
 use crate::time::Time;
 use std::time::Duration;
 
-/// Another process takes over what was not renewed for so long.
+/// The lease duration. Another process takes over work whose lease has not been renewed for this long.
 pub(super) const LEASE: Duration = Duration::from_secs(10);
 /// How often the lease of a slow request is renewed.
 const RENEWAL: Duration = Duration::from_secs(3);
 /// The pause between two attempts to store the answer to a request.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// Waits for the answer to a request, and renews the lease meanwhile. `sql` changes the end of the lease of `$1` to `$2`.
+/// Awaits `request`, renewing the lease in the meantime. `sql` must set the lease expiry of row `$1` to `$2`.
 pub(super) async fn renewed<T>(
     app: &App,
     sql: &'static str,
@@ -33,8 +34,8 @@ pub(super) async fn renewed<T>(
     }
 }
 
-/// Stores an answer, and waits while the database is down: a lost answer would have to be asked for again. `step` makes
-/// the work for each attempt.
+/// Stores a response, retrying transient database errors for up to one lease duration. Dropping the response
+/// would mean repeating the request. `step` builds the transaction for each attempt.
 pub(super) async fn store<T, W>(app: &App, step: impl Fn(Time) -> W) -> Result<T, DatabaseError>
 where
     T: Send + 'static,

@@ -7,8 +7,8 @@ use crate::pay_in::Input;
 use crate::provider::{Event, Listing, Report};
 use crate::time::Time;
 
-/// Whether the database has this page or refund, in this state or a later one. That is so for nearly all of them, and a start must
-/// not take minutes for it.
+/// Whether the database already has this refund in the reported state, or this checkout session in that state
+/// or a later one. Nearly all listed objects are known, and skipping them keeps startup from taking minutes.
 fn is_known(connection: &mut Connection, event: &Event) -> Result<bool, DatabaseError> {
     if let Some(Report::Refund(report)) = &event.report {
         let Some(id) = checkouts::of_payment(connection, &report.payment)? else { return Ok(false) };
@@ -24,7 +24,8 @@ fn is_known(connection: &mut Connection, event: &Event) -> Result<bool, Database
     Ok(known.any(|known| known.token.as_ref() == Some(&page.token) && known.state >= page.state))
 }
 
-/// Reads a list from where the database says, and returns up to when it is known now.
+/// Reads a provider list from its stored watermark, and returns the new watermark: the time up to which the
+/// list has been read.
 pub(super) async fn read_missing(app: &App, listing: Listing) -> Result<Time, String> {
     loop {
         let key = readings::key(&app.provider_name, listing);
@@ -33,14 +34,15 @@ pub(super) async fn read_missing(app: &App, listing: Listing) -> Result<Time, St
             stored.map_err(|error| error.to_string())?.ok_or("the table provider_reading lacks its row")?;
         let is_resumed = reading.position.is_some();
         let until = read(app, listing, reading, true).await?;
-        // What is newer than the beginning of a resumed reading is still missing.
+        // A resumed pass misses objects created after it first began, so it needs another pass.
         if !is_resumed {
             return Ok(until);
         }
     }
 }
 
-/// Reads a list once more, in case webhooks were lost, and returns when it began.
+/// Rereads a provider list from `since`, in case webhooks were lost. Returns the time at which this pass
+/// began.
 pub(super) async fn read_again(app: &App, listing: Listing, since: Time) -> Result<Time, String> {
     read(app, listing, Reading { until: since, position: None }, false).await
 }
@@ -51,14 +53,15 @@ async fn read(app: &App, listing: Listing, reading: Reading, stores_position: bo
     loop {
         let response = send(app, &app.provider.sweep(listing, since, after.as_deref())).await?;
         let is_rejected = matches!(response.status, 400 | 403 | 404);
-        // The object after which it resumes may have been deleted.
+        // The object used as the resume cursor may have been deleted. Restart from the first page.
         if std::mem::take(&mut may_restart) && is_rejected {
             after = None;
             continue;
         }
         let sweep = match app.provider.read_sweep(listing, &response) {
             Some(sweep) => sweep,
-            // A restricted key lacks the permission for what the service is not used for.
+            // A restricted API key may lack access to features that this installation does not use. Treat the
+            // list as empty.
             None if is_rejected && listing != Listing::Pages => {
                 tracing::warn!(
                     ?listing,
@@ -75,7 +78,7 @@ async fn read(app: &App, listing: Listing, reading: Reading, stores_position: bo
         after.clone_from(&sweep.next);
         let (clearing, provider, now) = (app.clearing(), app.provider_name.clone(), app.now());
         let store = move |connection: &mut Connection| {
-            // What belongs to no known checkout is kept until the shop sends its request again.
+            // Events for an unknown checkout are stored, and replayed when the shop resends that checkout.
             for (event, content) in &sweep.events {
                 if !is_known(connection, event)? {
                     receive(connection, &provider, event, content, &clearing, now)?;

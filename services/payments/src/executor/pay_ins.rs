@@ -1,4 +1,8 @@
-//! Carries out the steps of checkouts: pages, credits and refunds.
+//! Executes the steps of checkouts: checkout sessions, credits and refunds.
+//!
+//! One database transaction applies the last response, plans the next action and queues the shop's webhooks.
+//! The action is performed only after the commit, so a crash at any point leaves a state from which another
+//! process can continue.
 
 use super::events::replay_refunds;
 use super::flows::unanswered;
@@ -16,10 +20,10 @@ use crate::time::Time;
 use crate::wallet::{NoAnswer, Transfer, WalletAnswer};
 use std::sync::Arc;
 
-/// Applies something to a checkout, and plans what comes next.
+/// Applies `input` to a checkout, plans the next action, and persists the new state.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn advance(
     connection: &mut Connection,
     provider: &dyn Provider,
@@ -36,14 +40,15 @@ pub fn advance(
         checkout.handle(now, input);
     }
     if is_overtaken {
-        // The worker of the later request continues, and keeps its lease.
+        // Another worker has a later session request in flight. Store the report, but leave the planning and
+        // the lease to that worker.
         checkouts::store(connection, &before, &checkout, clearing, now)?;
         events::publish(connection, &before, &checkout, now)?;
         return Ok(None);
     }
     replay_refunds(connection, provider, &mut checkout, now)?;
     let mut action = checkout.plan(now);
-    // The plan may just have decided the checkout.
+    // Planning may have just finalized the checkout, which unblocks any stored refund reports.
     if action.is_none() && replay_refunds(connection, provider, &mut checkout, now)? {
         action = checkout.plan(now);
     }
@@ -69,7 +74,7 @@ pub fn advance(
     Ok(action.map(|action| (checkout, action)))
 }
 
-/// Works at one checkout until it has to wait.
+/// Drives one checkout until it has no action due.
 pub(super) async fn work(app: &Arc<App>, id: &str) -> Result<(), DatabaseError> {
     let mut answered: Option<(Input, Note)> = None;
     let policy = app.policies.pay_out.as_ref().and_then(|policy| policy.hold_back);
@@ -94,7 +99,7 @@ pub(super) async fn work(app: &Arc<App>, id: &str) -> Result<(), DatabaseError> 
     }
 }
 
-/// An action for people.
+/// Describes an action for the payment's history.
 fn describe(action: &Action) -> Note {
     let text = match action {
         Action::OpenSession { number, .. } => format!("open page {number}"),
@@ -128,7 +133,7 @@ fn describe(action: &Action) -> Note {
     Note { refund, ..fact.note(text) }
 }
 
-/// What the wallet's answer means, and its text for the payment's story.
+/// Converts the wallet's response into an input and a note for the payment's history.
 fn answer_of(answer: WalletAnswer, done: Input, refused: impl FnOnce(String) -> Input) -> (Input, Note) {
     match answer {
         WalletAnswer::Done => (done, Fact::Done.note("the wallet has done it")),
@@ -143,7 +148,7 @@ fn answer_of(answer: WalletAnswer, done: Input, refused: impl FnOnce(String) -> 
     }
 }
 
-/// The transfer of an action that the wallet does.
+/// The wallet transfer for `action`, or `None` if the action goes to the provider.
 fn transfer_of(app: &App, checkout: &Checkout, action: &Action) -> Option<Transfer> {
     let (from, to, amount, transaction_id) = match action {
         Action::Debit { seller, amount, transaction_id, .. } => {
@@ -184,7 +189,8 @@ async fn move_in_wallet(
         _ => (None, Amount::ZERO, Amount::ZERO),
     };
     let holds_back = app.policies.pay_out.as_ref().is_some_and(|policy| policy.hold_back.is_some());
-    // After a restore, the same transfer may be planned with other parts than the wallet has.
+    // After a database restore, the wallet may already have executed this transfer with a different split, so
+    // look it up first.
     let known = if holds_back || !matches!(action, Action::Credit { .. }) || !held.is_zero() {
         held_before(app, &transfer.transaction_id).await
     } else {
@@ -218,7 +224,8 @@ async fn move_in_wallet(
     }
 }
 
-/// A refund that failed before a backup was restored must not be sent again: the seller has its money back.
+/// Checks whether the wallet already has a repayment for this refund. If so, the refund failed before a
+/// database restore and must not be resent, because the seller has been repaid.
 async fn has_ended(app: &App, checkout: &Checkout, number: u32) -> Option<(Input, Note)> {
     let refund = refund_of(checkout, number).filter(|refund| refund.order.is_some())?;
     match app.wallet.find(&refund.repayment_id(&checkout.id)).await {

@@ -1,4 +1,7 @@
-//! Carries out pay-outs: withholds the money, lets the provider pay, and ends the hold.
+//! Executes pay-outs: places a hold in the wallet, has the provider pay, and then posts or voids the hold.
+//!
+//! The hold's state is always read back from the wallet, and is checked again before each send. A database
+//! restored from a backup therefore cannot pay out money that is no longer reserved.
 
 use super::flows::{Flow, House, unanswered};
 use super::{App, is_own_account, provider_calls};
@@ -94,7 +97,8 @@ impl Flow for PayOut {
                     Some(reason) => Input::ReversalCreditRefused(name.clone(), reason),
                 })
             }
-            // A restored backup may show a hold that has been released since.
+            // Confirm the hold before sending. A restored database may show a hold that has since been
+            // voided.
             Action::Send { .. } => match find_hold(self, app).await {
                 Ok(Some(Input::Hold(HoldState::Held, _))) => return ask(self, app, action).await,
                 Ok(Some(ended @ Input::Hold(..))) => Ok(ended),
@@ -156,7 +160,8 @@ async fn credit(
     }
 }
 
-/// What the wallet knows of the hold: its answers do not say whether a repeated hold is still open.
+/// Looks up the hold's current state in the wallet. The response to a repeated hold request does not say
+/// whether the hold is still open.
 async fn find_hold(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer> {
     let known = app.wallet.find(&pay_out.hold_id()).await?;
     Ok(known.map(|known| match known.state {
@@ -166,11 +171,11 @@ async fn find_hold(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswe
 }
 
 async fn hold(pay_out: &PayOut, app: &App) -> Result<Input, NoAnswer> {
-    // An older backup of the database may have been restored.
+    // The hold may already exist, for example after a database restore.
     if let Some(known) = find_hold(pay_out, app).await? {
         return Ok(known);
     }
-    // What the provider pays already needs no permission.
+    // Skip the policy checks if the provider has already accepted the pay-out.
     if pay_out.provider <= ProviderState::Refused
         && let Some(answer) = refusal(pay_out, app).await?
     {
@@ -194,7 +199,8 @@ async fn hold(pay_out: &PayOut, app: &App) -> Result<Input, NoAnswer> {
     }
 }
 
-/// Why the money may not leave, or not yet.
+/// Checks the pay-out policy. Returns `NotHeld` to reject the pay-out, `None` to allow it, or an error to
+/// retry later.
 async fn refusal(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer> {
     if pay_out.provider == ProviderState::Refused {
         let reason = pay_out.reason.clone().unwrap_or_default();
@@ -205,7 +211,8 @@ async fn refusal(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer>
     };
     let (after, is_verified, now) = (policy.after, app.policies.verification.is_some(), app.now());
     let wanted = pay_out.clone();
-    // Before the recent sales: one that is credited in between must not count as money that may leave.
+    // Read the balance before the recent sales. In the opposite order, a sale credited between the two reads
+    // would count as payable.
     let available = app.wallet.available(&pay_out.account, pay_out.currency).await?;
     let since = now.before(after);
     let rules = move |connection: &mut Connection| {
@@ -228,7 +235,7 @@ async fn refusal(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer>
             return Err(NoAnswer { reason, wait: None });
         }
     };
-    // The wallet refuses an account that it does not show.
+    // If the wallet does not show the account, it will reject the hold itself.
     let Some(available) = available.filter(|_| !after.is_zero()) else { return Ok(None) };
     let payable = (available - recent).max(Amount::ZERO);
     if pay_out.amount <= payable {
@@ -247,7 +254,7 @@ async fn refusal(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer>
     ))))
 }
 
-/// Why an account is not paid out.
+/// The reason why `account` is not eligible for pay-outs, if any.
 pub(crate) fn account_refusal(
     connection: &mut Connection,
     account: &str,
@@ -287,7 +294,7 @@ async fn end_hold(pay_out: &PayOut, app: &App, end: HoldState) -> Result<Input, 
     if let WalletAnswer::Unanswered { reason, wait } = &answer {
         tracing::debug!(pay_out = pay_out.id, ?wait, "the end of a hold is not certain: {reason}");
     }
-    // It may have ended before, and in the other way.
+    // Read the hold's actual state: it may already have been voided when we meant to post it, or vice versa.
     match (find_hold(pay_out, app).await?, answer) {
         (Some(Input::Hold(HoldState::Held, _)), WalletAnswer::Refused(reason)) => {
             Ok(Input::WalletRefused(reason))

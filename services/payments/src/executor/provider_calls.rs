@@ -1,4 +1,4 @@
-//! Requests to the provider: paced below its rate limit, and repeated at once where that is safe.
+//! Sends requests to the provider, paced below its rate limit and with quick retries where they are safe.
 
 use super::App;
 use crate::database::stories::{Fact, Note};
@@ -8,9 +8,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Requests for one action, such as the pages of a long list.
+/// The maximum number of requests for one action, such as paging through a long list.
 const MOST_REQUESTS: usize = 1000;
-/// The pauses before a request is repeated at once, and how fast its failure must be for that.
+/// The delays before quick retries. A request gets one only if it failed within `QUICK`.
 const QUICK_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 const QUICK: Duration = Duration::from_secs(2);
 
@@ -28,7 +28,7 @@ impl Pacer {
         Self { interval: Duration::from_secs(1) / per_second.get(), next: Mutex::new(Instant::now()) }
     }
 
-    /// The time for one more request.
+    /// Reserves the next slot, and returns the time at which the request may be sent.
     fn reserve(&self, now: Instant) -> Instant {
         let mut next = self.next.lock().unwrap_or_else(PoisonError::into_inner);
         let slot = now.max(*next);
@@ -62,7 +62,8 @@ pub(crate) async fn send(app: &App, request: &Request) -> Result<Reply, String> 
                 tokio::time::sleep(*pause).await;
             }
             _ => {
-                // A 500 concerns one request. Taken for an outage, the next good answer would cancel its back-off.
+                // A 500 concerns a single request. If it were recorded as an outage, the next successful
+                // response would count as a recovery and cancel that request's backoff.
                 let status = answer.as_ref().ok().map(|reply| reply.status);
                 if status != Some(500) {
                     app.provider_availability.record(status);
@@ -92,7 +93,8 @@ async fn send_once(app: &App, request: &Request) -> Result<Reply, String> {
     })
 }
 
-/// Carries out an action, which may take several requests. Returns the answer, and its text for the story.
+/// Performs an action at the provider, which may take several requests. Returns the resulting input and a
+/// note for the payment's history.
 pub(super) async fn ask<I>(
     app: &App,
     mut request: Request,

@@ -1,7 +1,8 @@
-//! Before a buyer gets a page: can the wallet credit the sellers?
+//! Verifies that the wallet can credit the sellers before a checkout session is opened.
 //!
-//! The wallet shows neither its currencies nor the accounts of other keys. So each credit is tried as a hold that is voided
-//! at once, which passes the same checks as the real transfer: account, status, currency, and the clearing account's overdraft.
+//! The wallet exposes neither its currencies nor the accounts of other API keys. Each credit is therefore
+//! probed with a hold that is voided immediately. A hold passes the same checks as the real transfer:
+//! account, status, currency, and the clearing account's overdraft.
 
 use super::App;
 use super::flows::unanswered;
@@ -15,14 +16,14 @@ use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How long a successful check counts.
+/// How long successful checks are cached.
 const VALID: Duration = Duration::from_secs(60);
-/// Ends a hold whose void is lost.
+/// The timeout of a probe hold, which releases it if the void request is lost.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 type Checked = (Time, BTreeSet<(String, Currency)>);
 
-/// Accounts that passed the check lately, and since when they are collected.
+/// A cache of the accounts that recently passed the check, with the time at which it was last cleared.
 #[derive(Debug, Default)]
 pub struct CheckedSellers(Mutex<Checked>);
 
@@ -36,7 +37,8 @@ impl CheckedSellers {
     }
 }
 
-/// Why the page with this number is not opened, or not yet.
+/// Probes every credit of the checkout. Returns the input that rejects or delays session `number`, or `None`
+/// if the session can be opened.
 pub(super) async fn obstacle(app: &App, checkout: &Checkout, number: u32) -> Option<(Input, Note)> {
     let sellers =
         checkout.orders.iter().map(|order| (&order.seller, order.amount - order.commission_amount()));
@@ -79,7 +81,7 @@ fn refusal(transfer: &Transfer, reason: &str, number: u32) -> (Input, Note) {
         format!("open the account {to}, or correct it")
     };
     let text = format!("the wallet cannot credit {to} in {currency} ({reason}): {remedy}");
-    // Shops often open a seller's account while they send its first checkout.
+    // Shops often open a seller's account concurrently with its first checkout, so retry once before failing.
     if number == 1 && reason.contains("unknownAccount") {
         return (Input::Unanswered { reason: text.clone(), wait: None }, Fact::Answer.note(text));
     }

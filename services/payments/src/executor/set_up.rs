@@ -1,4 +1,5 @@
-//! The service's own accounts in the wallet, and settings at the provider that would harm sellers.
+//! Opens the service's own wallet accounts, and warns about wallet or provider settings that would harm
+//! sellers.
 
 use super::provider_calls::ask_about_account;
 use super::{App, BANK, CONVERSIONS, DEBTS, FEES, HELD};
@@ -9,7 +10,8 @@ use std::sync::atomic::Ordering;
 
 pub(super) async fn open_accounts(app: &App) -> Result<(), String> {
     let newest = app.database.run(readings::newest_step).await.map_err(|error| error.to_string())?;
-    // Few installations need the account for conversions, so an upgrade does not add it to their wallets.
+    // Open the currency conversion account only in a new installation. Few need it, so an upgrade does not
+    // add it.
     let optional = newest.is_none().then_some(CONVERSIONS);
     for account in [&*app.clearing(), FEES, BANK, DEBTS, HELD].into_iter().chain(optional) {
         match app.wallet.open_account(account).await {
@@ -22,7 +24,7 @@ pub(super) async fn open_accounts(app: &App) -> Result<(), String> {
     Ok(())
 }
 
-/// Warns of what an operator must change.
+/// Logs a warning for each wallet or provider setting that an operator must change.
 pub(super) async fn check(app: &App) {
     for account in [&*app.clearing(), FEES, BANK, DEBTS] {
         if let Ok(Some(number)) = app.wallet.lacks_overdraft(account).await {

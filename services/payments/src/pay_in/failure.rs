@@ -1,19 +1,19 @@
 //! Why a checkout fails.
 
-/// The cause of a failure, for programs.
+/// The machine-readable cause of a checkout's failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureCode {
     /// The buyer did not pay in time.
     Expired,
     /// The shop has cancelled the checkout.
     Cancelled,
-    /// It stayed unpaid, and a newer checkout needed the seller's limit.
+    /// The checkout stayed unpaid, and was cancelled to free the seller's verification limit for a newer one.
     Abandoned,
-    /// The provider refuses to open a page.
+    /// The provider rejected the request for a checkout session.
     ProviderRefused,
     /// The wallet cannot credit a seller.
     WalletRefused,
-    /// An operator has given it up.
+    /// An operator gave up on the payment.
     GivenUp,
 }
 
@@ -28,7 +28,7 @@ impl FailureCode {
         (Self::GivenUp, "givenUp"),
     ];
 
-    /// The failure with this explanation.
+    /// Creates a [`Failure`] with this code and an explanation.
     #[must_use]
     pub fn because(self, reason: impl Into<String>) -> Failure {
         Failure { code: self, reason: reason.into() }
@@ -38,8 +38,8 @@ impl FailureCode {
 /// Why orders have failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
-    /// For programs.
+    /// The machine-readable cause.
     pub code: FailureCode,
-    /// For the shop's staff. Buyers do not see it.
+    /// An explanation for the shop's staff. Buyers do not see it.
     pub reason: String,
 }

@@ -1,5 +1,7 @@
-//! Money from buyers can be traded with up to a limit. What a seller gets above it is held back for a set time: then most
-//! chargebacks have come.
+//! Holds back part of a seller's proceeds as cover for chargebacks.
+//!
+//! A seller can use money from buyers immediately up to a limit. Anything above the limit is released after a
+//! configured period, by which time most chargebacks have arrived.
 
 use super::{Action, Checkout, Order, OrderStatus};
 use crate::ids::uuid_of;
@@ -7,17 +9,18 @@ use crate::money::Amount;
 use crate::time::Time;
 use std::time::Duration;
 
-/// The clocks of instances may differ by so much. A transfer that may be on its way keeps its amount.
+/// The clock skew tolerated between service instances. Within this margin of its release time, a held amount
+/// must not change, because another instance may already be transferring it.
 const CLOCK_DIFFERENCE: Duration = Duration::from_secs(5);
 
 /// The part of an order that the seller gets later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Held {
-    /// How much of it is left. Refunds take from it first.
+    /// The remaining held amount. Refunds are paid from it before the seller's balance.
     pub amount: Amount,
-    /// When the seller gets it.
+    /// When the amount is released to the seller.
     pub until: Time,
-    /// The seller has it.
+    /// Whether the amount has been transferred to the seller.
     pub is_released: bool,
 }
 
@@ -28,13 +31,14 @@ impl Order {
         self.held.filter(|held| !held.is_released).map_or(Amount::ZERO, |held| held.amount)
     }
 
-    /// The id of the transfer that releases it.
+    /// The id of the transfer that releases the held amount to the seller.
     #[must_use]
     pub fn release_id(&self) -> String {
         uuid_of(&["release", &self.id, &self.refused_credits.to_string()])
     }
 
-    /// When it is to be released. `None` if nothing is held back, or if the seller has not the rest yet.
+    /// When the held amount is due for release. `None` if nothing is held, or if the rest of the order has
+    /// not been credited yet.
     pub(super) fn release_at(&self) -> Option<Time> {
         let is_due = self.status == OrderStatus::Success && !self.held_amount().is_zero();
         self.held.filter(|_| is_due).map(|held| held.until)
@@ -69,8 +73,8 @@ impl Checkout {
         self.stop(reason);
     }
 
-    /// Takes a part of a refund from what is held back, and returns how much it is. What is about to be released is left
-    /// to the seller, who then pays the refund.
+    /// Takes up to `most` from the order's held amount to fund a refund, and returns the amount taken. Takes
+    /// nothing if the release is imminent; the seller's balance then funds the refund.
     pub(super) fn take_held(&mut self, id: &str, most: Amount, now: Time) -> Amount {
         let is_held = |order: &&mut Order| {
             order.id == id && order.held.is_some_and(|held| held.until > now.after(CLOCK_DIFFERENCE))
@@ -83,15 +87,15 @@ impl Checkout {
         taken
     }
 
-    /// A refund has not reached the buyer: what it has taken is held back again.
+    /// Restores the held amount that a failed refund had taken.
     pub(super) fn return_held(&mut self, id: &str, amount: Amount) {
         let Some(order) = self.orders.iter_mut().find(|order| order.id == id) else { return };
         if let Some(held) = order.held.as_mut().filter(|_| !amount.is_zero()) {
-            // It may have been released meanwhile: then this part is released on its own.
+            // If the rest was released in the meantime, this amount needs a release of its own.
             if held.is_released {
                 held.amount = Amount::ZERO;
                 held.is_released = false;
-                // The id of the first release is used up.
+                // The first release consumed its transfer id, so advance to a new one.
                 order.refused_credits += 1;
             }
             held.amount += amount;

@@ -1,34 +1,34 @@
-//! What a checkout asks for, and what it is told.
+//! The actions and inputs of the checkout state machine.
 
 use super::{Failure, RefundState, SessionState};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 use std::time::Duration;
 
-/// What to do next.
+/// The next request that the executor must make for a checkout.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Open a hosted page.
+    /// Open a checkout session at the provider.
     OpenSession {
-        /// Its number.
+        /// The session's number within the checkout.
         number: u32,
         /// The idempotency key.
         key: String,
-        /// When it closes.
+        /// When the session expires.
         expires_at: Time,
     },
-    /// Ask for the state of a page.
+    /// Poll the state of a checkout session.
     AskSession {
-        /// Its number.
+        /// The session's number within the checkout.
         number: u32,
-        /// The provider's token.
+        /// The provider's id of the session.
         token: String,
     },
-    /// Close a page, so that the buyer cannot pay there.
+    /// Expire a checkout session, so that the buyer can no longer pay through it.
     ExpireSession {
-        /// Its number.
+        /// The session's number within the checkout.
         number: u32,
-        /// The provider's token.
+        /// The provider's id of the session.
         token: String,
     },
     /// Transfer the money to a seller.
@@ -64,7 +64,7 @@ pub enum Action {
         /// The id of the transfer.
         transaction_id: String,
     },
-    /// Return the money of a failed refund to those who paid it.
+    /// Return the money of a failed refund to the accounts that funded it.
     Repay {
         /// The refund's number.
         number: u32,
@@ -75,65 +75,66 @@ pub enum Action {
         /// The id of the transfer.
         transaction_id: String,
     },
-    /// Look for a refund by our reference.
+    /// Look up a refund at the provider by our reference.
     FindRefund {
-        /// Its number.
+        /// The refund's number within the checkout.
         number: u32,
         /// The provider's id of the payment.
         payment: String,
-        /// Our reference.
+        /// Our reference, which the provider stores with the refund.
         reference: String,
-        /// The provider's token, if it is known.
+        /// The provider's id of the refund, if known.
         token: Option<String>,
     },
     /// Return money to the buyer.
     SendRefund {
-        /// Its number.
+        /// The refund's number within the checkout.
         number: u32,
         /// The provider's id of the payment.
         payment: String,
-        /// The amount; all of it without one.
+        /// The amount, or `None` to refund the whole payment.
         amount: Option<Amount>,
-        /// Our reference.
+        /// Our reference, which the provider stores with the refund.
         reference: String,
-        /// The number of the idempotency key.
+        /// The counter from which the idempotency key is derived.
         key: u32,
     },
 }
 
-/// What a provider says of a page.
+/// A checkout session as reported by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionReport {
-    /// Its token.
+    /// The provider's id of the session.
     pub token: String,
-    /// Our number of the page, as the provider keeps it.
+    /// The session's number within the checkout, read from the provider's metadata.
     pub number: Option<u32>,
-    /// Its state.
+    /// The session's state.
     pub state: SessionState,
     /// Where the buyer pays.
     pub url: Option<String>,
     /// The provider's id of the payment.
     pub payment: Option<String>,
-    /// Whether it is marked as opened by this installation. Other programs may use the same account, and the same ids.
+    /// Whether the session carries this installation's mark. Other programs may share the provider account
+    /// and use the same checkout ids.
     pub is_own: bool,
-    /// The amount of the page.
+    /// The session's total.
     pub amount: Option<(Amount, Currency)>,
 }
 
-/// What a provider says of a refund.
+/// A refund as reported by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RefundReport {
-    /// Its token.
+    /// The provider's id of the refund.
     pub token: String,
     /// The provider's id of the payment.
     pub payment: String,
     /// Our reference. A refund that was made in the provider's dashboard has none.
     pub reference: Option<String>,
-    /// The order that our request has named.
+    /// The order id that we sent with the refund request.
     pub order: Option<String>,
     /// The amount.
     pub amount: Option<Amount>,
-    /// Its state.
+    /// The refund's state.
     pub state: RefundState,
     /// Why it failed.
     pub failure: Option<String>,
@@ -141,74 +142,76 @@ pub struct RefundReport {
     pub created_at: Time,
 }
 
-/// What happened.
+/// A response or event that drives the checkout state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The provider reports a page: as an answer, or by a webhook in any order.
+    /// The provider reported a checkout session, in a response or a webhook. Webhooks can arrive out of
+    /// order.
     Session(SessionReport),
     /// The provider reports a refund.
     Refund(RefundReport),
-    /// The provider knows no refund with this number.
+    /// A lookup at the provider did not find the refund with this number.
     NoRefund(u32),
     /// The seller's wallet has the money.
     Credited {
         /// The order.
         order: String,
-        /// What is held back, if the wallet has done the transfer before an older backup was restored.
+        /// Set if the wallet had already executed the transfer, as after a database restore: the amount that
+        /// the original transfer held back.
         held_before: Option<Amount>,
     },
-    /// The seller has what was held back.
+    /// The held amount was transferred to the seller.
     Released {
         /// The order.
         order: String,
     },
-    /// The wallet refuses to transfer it, for good.
+    /// The wallet permanently rejected the release of the held amount.
     ReleaseRefused {
         /// The order.
         order: String,
-        /// Why.
+        /// The wallet's reason.
         reason: String,
     },
-    /// The wallet refuses the transfer for good.
+    /// The wallet permanently rejected the credit to the seller.
     CreditRefused {
         /// The order.
         order: String,
-        /// The refused transfer.
+        /// The id of the rejected transfer.
         transaction_id: String,
-        /// Why.
+        /// The wallet's reason.
         reason: String,
     },
-    /// The seller has returned the money for a refund.
+    /// The seller was debited for the refund with this number.
     Debited(u32),
-    /// The wallet refuses to take it, for good.
+    /// The wallet permanently rejected the seller's debit for the refund with this number.
     DebitRefused(u32, String),
-    /// Those who paid for a failed refund have their money back.
+    /// The accounts that funded this failed refund were repaid.
     Repaid(u32),
-    /// The wallet refuses to return it, for good.
+    /// The wallet permanently rejected the repayment of this failed refund.
     RepaymentRefused(u32),
-    /// The provider refuses a refund, for good.
+    /// The provider permanently rejected the refund with this number.
     RefundRefused(u32, String),
-    /// The provider has stored an error under the idempotency key of a refund.
+    /// The provider cached an error under a refund's idempotency key, so a retry needs a new key.
     RefundKeySpent {
         /// The refund's number.
         number: u32,
         /// The error.
         reason: String,
-        /// Whether the error says that nothing was done.
+        /// Whether the error proves that no refund was created.
         had_no_effect: bool,
     },
-    /// No page is opened, since the payment cannot succeed.
+    /// The checkout session with this number was not opened, because the payment cannot succeed.
     PageRefused(u32, Failure),
-    /// The provider refuses what was asked, for good.
+    /// The provider permanently rejected the request.
     Refused {
-        /// Why.
+        /// The provider's reason.
         reason: String,
     },
-    /// There is no answer, or one that says to try again.
+    /// The request got no response, or a retryable error.
     Unanswered {
-        /// What is known of it.
+        /// A description of the failure.
         reason: String,
-        /// How long to wait at least.
+        /// The minimum delay before a retry.
         wait: Option<Duration>,
     },
     /// The buyer wants to pay.

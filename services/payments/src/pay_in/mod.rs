@@ -1,7 +1,8 @@
-//! Pay-in: the state of a checkout, from the request of the shop to the money in the sellers' wallets.
+//! Pay-in: the state machine of a checkout, from the shop's request to the credit in the sellers' wallets.
 //!
-//! This is a core: it knows no network, database or clock. [`Checkout::plan`] says what to do next, the driver stores
-//! the state, does it, and gives the answer to [`Checkout::handle`].
+//! The module uses no network, database or clock, so tests can lose and duplicate any message.
+//! [`Checkout::plan`] returns the next action. The executor persists the state, performs the action, and
+//! passes the response to [`Checkout::handle`]. A *page* is a checkout session hosted by the provider.
 //!
 //! ```text
 //!              ┌────────── the page expired, and the buyer asks for another one ──────────┐
@@ -12,11 +13,12 @@
 //! ```
 //!
 //! # Invariants
-//! - Only pages that this installation opened count.
-//! - The sellers get the money of one page, once. What any other page takes is refunded.
-//! - A refund whose outcome is unknown is never taken as failed: the provider is asked first.
-//! - Every refund ends by itself, and the money of a failed one returns to those who paid it.
-//! - What is not finished has a time at which it goes on, or is stopped with a reason for the operator.
+//! - Sessions that this installation did not open are ignored.
+//! - Sellers are credited once, from one session. A payment in any other session is refunded.
+//! - A refund with an unknown outcome is never assumed to have failed: the provider is queried first.
+//! - Every refund reaches a final state automatically. A failed refund is repaid to the accounts that funded
+//!   it.
+//! - An unfinished checkout either has a due time or is dead-lettered with a reason for the operator.
 
 mod failure;
 mod held;
@@ -42,50 +44,50 @@ use crate::time::Time;
 use std::time::Duration;
 
 const LONGEST_POLL: Duration = Duration::from_secs(3600);
-/// Money that was paid and has not reached the sellers for so long needs an operator's eye.
+/// A checkout whose next step is overdue by more than this is flagged for an operator.
 const SLOW: Duration = Duration::from_secs(15 * 60);
 
-/// A checkout: what a buyer pays at once, for one seller or several.
+/// A single payment by a buyer, covering orders from one or more sellers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkout {
-    /// The shop's id.
+    /// The checkout id, chosen by the shop.
     pub id: String,
     /// The currency of all orders.
     pub currency: Currency,
-    /// What the sellers get.
+    /// The payment orders, each of which credits one seller.
     pub orders: Vec<Order>,
-    /// What the shop has prepared for the buyer's visit.
+    /// The shop's settings for the provider's checkout page.
     pub visit: Visit,
-    /// Why the orders that failed did so.
+    /// Why the checkout's orders failed, if any did.
     pub failure: Option<Failure>,
-    /// The hosted pages, the newest last.
+    /// The checkout sessions, oldest first.
     pub sessions: Vec<Session>,
-    /// Money that goes back.
+    /// The refunds, across all orders and sessions.
     pub refunds: Vec<Refund>,
-    /// When the shop sent it.
+    /// When the shop created the checkout.
     pub created_at: Time,
-    /// When it fails if nobody has paid.
+    /// The deadline after which an unpaid checkout fails.
     pub pay_until: Time,
-    /// The page whose money the sellers get.
+    /// The number of the session whose payment is credited to the sellers.
     pub accepted: Option<u32>,
-    /// The buyer asked for a page after the last one expired.
+    /// Whether to open a new session, because the buyer wants to pay and the last session has ended.
     pub wants_page: bool,
-    /// Attempts in a row without an answer.
+    /// The number of consecutive failed attempts, which determines the backoff.
     pub failures: u32,
-    /// When to go on. `None` if nothing is left to do, or if it is stopped.
+    /// When the next step is due. `None` if the checkout is finished or dead-lettered.
     pub due: Option<Time>,
-    /// Why it does not go on without an operator.
+    /// Why the checkout is dead-lettered and needs an operator.
     pub stopped: Option<String>,
 }
 
-/// What the shop has prepared for the buyer's visit to the provider's page.
+/// The shop's settings for the provider's checkout page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Visit {
     /// Where the buyer goes after paying.
     pub return_url: Option<String>,
     /// Where the page's back link leads.
     pub cancel_url: Option<String>,
-    /// The buyer's e-mail address, filled in at the page.
+    /// The buyer's e-mail address, used to prefill the checkout page.
     pub buyer_email: Option<String>,
 }
 
@@ -157,7 +159,7 @@ impl Checkout {
         open.and_then(|session| session.url.as_deref())
     }
 
-    /// What an operator should look at.
+    /// Describes the problem if the checkout needs an operator's attention.
     #[must_use]
     pub fn alert(&self, now: Time) -> Option<String> {
         if let Some(reason) = &self.stopped {
@@ -185,7 +187,8 @@ impl Checkout {
         self.refunds.iter_mut().find(|refund| refund.number == number)
     }
 
-    /// Says what to do next. Store the state before you do it. Without an action, `due` says when to ask again.
+    /// Returns the next action. The caller must persist the checkout before performing it. If there is no
+    /// action, `due` says when to call again.
     pub fn plan(&mut self, now: Time) -> Option<Action> {
         if self.stopped.is_some() {
             self.due = None;
@@ -207,13 +210,13 @@ impl Checkout {
         if action.is_some() {
             self.due = Some(now);
         } else {
-            // What failed is no longer attempted, so new work must not wait for its next attempt.
+            // The failed action is no longer needed. Reset the backoff so that it does not delay new work.
             self.failures = 0;
         }
         action
     }
 
-    /// Whether a page was paid, and it is not decided yet who gets its money.
+    /// Whether a session is paid but its payment has been neither accepted nor scheduled for a refund.
     fn is_unsorted(&self, session: &Session) -> bool {
         session.state == SessionState::Paid
             && self.accepted != Some(session.number)
@@ -228,7 +231,8 @@ impl Checkout {
         self.accepted.is_some() || self.sessions.iter().any(is_paying)
     }
 
-    /// Fails a checkout that is not paid, and has its page closed. A payment at the last moment is refunded.
+    /// Fails an unpaid checkout, which makes the executor expire its session. A payment that races with the
+    /// cancellation is refunded.
     ///
     /// # Errors
     /// The buyer has paid.
@@ -244,14 +248,15 @@ impl Checkout {
         Ok(())
     }
 
-    /// Has the executor look at it, unless it waits for an operator or for its next attempt.
+    /// Makes the checkout due now, unless it is dead-lettered or backing off.
     pub fn wake(&mut self, now: Time) {
         if self.stopped.is_none() && self.failures == 0 {
             self.due = Some(now);
         }
     }
 
-    /// Accepts the money of one page, and returns that of any other.
+    /// Accepts the first valid payment, and schedules a refund for any that is a duplicate, late, or of the
+    /// wrong amount.
     fn sort_payments(&mut self, now: Time) {
         let total = (self.total(), self.currency);
         for index in 0..self.sessions.len() {
@@ -289,7 +294,7 @@ impl Checkout {
         })
     }
 
-    /// When something has to be asked for again, or the time to pay is over.
+    /// The earliest of the next poll, the next release of held money, and the payment deadline.
     fn next_wake_up(&self) -> Option<Time> {
         let sessions = self.sessions.iter().filter_map(|session| session.next_poll);
         let refunds = self
@@ -298,7 +303,8 @@ impl Checkout {
             .filter(|refund| matches!(refund.state, RefundState::Pending | RefundState::Requested));
         let releases = self.orders.iter().filter_map(Order::release_at);
         let deadline = self.is_payable().then_some(self.pay_until);
-        // Behind the deadline only a payment in progress keeps a checkout open, which is asked for anyway.
+        // A payment in progress keeps the checkout open past its deadline. Its session is polled anyway, so
+        // the deadline needs no wake-up.
         let deadline = deadline.filter(|_| !self.has_payment());
         sessions.chain(refunds.map(|refund| refund.next_poll)).chain(releases).chain(deadline).min()
     }
@@ -313,9 +319,10 @@ impl Checkout {
         }
     }
 
-    /// Takes an answer or an event. Both may come twice, late and in any order.
+    /// Applies a response or an event. Inputs may be duplicated, delayed or reordered.
     pub fn handle(&mut self, now: Time, input: Input) {
-        // Otherwise the pauses between attempts would never grow: the question before each attempt is answered.
+        // These inputs do not reset the backoff. In particular, a successful lookup (`NoRefund`) precedes
+        // each refund retry, so resetting on it would keep the delay from ever growing.
         let ends_failures = !matches!(
             input,
             Input::PageWanted | Input::BuyerReturned | Input::FoundInFile | Input::NoRefund(_)
@@ -419,8 +426,8 @@ impl Checkout {
         self.stop_if_refused();
     }
 
-    /// Stops for an operator if the wallet refuses a seller. The other sellers get their money first: otherwise it would not
-    /// be known whether they have it, and the payment could not be given up.
+    /// Dead-letters the checkout if the wallet rejected a credit, but only after all other credits have an
+    /// outcome. An operator cannot give the payment up while any credit's outcome is unknown.
     fn stop_if_refused(&mut self) {
         let mut open = self.orders.iter().filter(|order| order.status == OrderStatus::Executing);
         let Some(order) = open.clone().find(|order| order.refusal.is_some()) else { return };
@@ -449,7 +456,8 @@ impl Checkout {
         }
     }
 
-    /// Goes on after an operator has looked at it. The provider is asked before anything is sent again.
+    /// Clears the dead-letter state and the backoff, as when an operator resends the checkout. The provider
+    /// is queried before anything is resent.
     pub fn resume(&mut self, now: Time) {
         self.stopped = None;
         self.failures = 0;
@@ -466,11 +474,11 @@ impl Checkout {
         }
     }
 
-    /// Gives the payment up: sellers who have no money get none, and the buyer gets theirs back. Refunds that the provider
-    /// has not answered are not sent again.
+    /// Abandons the payment: orders that have not been credited fail, and their total is refunded to the
+    /// buyer. If the retries are exhausted, refunds that got no response from the provider are not resent.
     ///
     /// # Errors
-    /// It is not known whether a seller has the money.
+    /// The outcome of a credit is unknown.
     pub fn give_up(&mut self, now: Time) -> Result<(), CreditUnknown> {
         let unpaid = || self.orders.iter().filter(|order| order.status == OrderStatus::Executing);
         if let Some(order) = unpaid().find(|order| self.accepted.is_some() && order.refusal.is_none()) {

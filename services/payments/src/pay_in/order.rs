@@ -1,4 +1,4 @@
-//! What one seller gets.
+//! Payment orders. Each is the part of a checkout that goes to one seller.
 
 use super::Held;
 use crate::ids::uuid_of;
@@ -7,9 +7,9 @@ use crate::money::Amount;
 /// The state of a payment order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OrderStatus {
-    /// No page was opened yet.
+    /// No checkout session has been opened yet.
     NotStarted,
-    /// The buyer can pay, or has paid.
+    /// The buyer can pay, or has paid and the seller has not been credited yet.
     Executing,
     /// The seller has the money.
     Success,
@@ -32,34 +32,36 @@ impl OrderStatus {
 pub struct Commission {
     /// The marketplace's account.
     pub account: String,
-    /// How much of the order's amount it gets.
+    /// The part of the order's amount that the marketplace receives.
     pub amount: Amount,
 }
 
-/// What one seller gets.
+/// A payment order: the part of a checkout that goes to one seller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
-    /// The shop's id.
+    /// The order id, chosen by the shop.
     pub id: String,
-    /// What the buyer sees at the provider's page. Without it: the id.
+    /// The item name on the provider's checkout page. Defaults to the id.
     pub name: Option<String>,
     /// The seller's account.
     pub seller: String,
-    /// What the buyer pays for it.
+    /// The amount that the buyer pays, including the commission.
     pub amount: Amount,
-    /// What of it goes to a marketplace.
+    /// The marketplace's share of the amount.
     pub commission: Option<Commission>,
-    /// What of it the seller gets later. `None` before the buyer has paid, and if nothing is ever held back.
+    /// The part that is held back and credited to the seller later. `None` before the buyer has paid, or if
+    /// no hold-back policy applies.
     pub held: Option<Held>,
-    /// Its state.
+    /// The order's status.
     pub status: OrderStatus,
-    /// Whether the ledger table has the payment.
+    /// Whether the payment is recorded in the `ledger_entry` table.
     pub ledger_updated: bool,
     /// Whether the seller's wallet has the money.
     pub wallet_updated: bool,
-    /// Transfers that the wallet has refused for good. Their ids are used up.
+    /// The number of transfer ids consumed, normally by final rejections from the wallet. The next transfer's
+    /// id is derived from this count, so that a retry gets a fresh id.
     pub refused_credits: u32,
-    /// Why it refused the last one.
+    /// Why the wallet rejected the last credit.
     pub refusal: Option<String>,
 }
 
@@ -88,7 +90,7 @@ impl Order {
         uuid_of(&["credit", &self.id, &self.refused_credits.to_string()])
     }
 
-    /// The marketplace's part; zero without one.
+    /// The marketplace's commission, or zero if the order has none.
     #[must_use]
     pub fn commission_amount(&self) -> Amount {
         self.commission.as_ref().map_or(Amount::ZERO, |commission| commission.amount)

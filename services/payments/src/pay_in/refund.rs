@@ -1,4 +1,4 @@
-//! Refunds: the seller returns the money, then the provider returns it to the buyer.
+//! Refunds: the seller is debited first, and then the provider returns the money to the buyer.
 
 use super::{Checkout, Order, OrderStatus};
 use crate::ids::uuid_of;
@@ -9,15 +9,15 @@ use crate::time::Time;
 /// The state of a refund.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefundState {
-    /// It is to be sent, or was, and the answer is not known.
+    /// The request has not been sent yet, or its outcome is unknown.
     Requested,
-    /// The provider is at it.
+    /// The provider is processing the refund.
     Pending,
     /// The buyer has the money back.
     Done,
-    /// The provider could not do it. This is final.
+    /// The refund failed at the provider. This state is final.
     Failed,
-    /// The seller has not the money. The buyer gets nothing.
+    /// The wallet would not debit the seller, for example for lack of funds. The buyer gets nothing.
     Refused,
 }
 
@@ -32,12 +32,12 @@ impl RefundState {
     ];
 }
 
-/// Where the money of a failed refund is.
+/// The outcome of returning a failed refund's money to the accounts that funded it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Repayment {
-    /// Those who paid for the refund have it back.
+    /// The accounts were repaid.
     Done,
-    /// The wallet refuses to credit them, so it waits for the finance team.
+    /// The wallet rejected the repayment, so the finance team must resolve it.
     Refused,
 }
 
@@ -51,41 +51,44 @@ impl Repayment {
 pub struct Refund {
     /// 1 for the first refund of a checkout.
     pub number: u32,
-    /// Its name, from which its ids are made: the shop's id, or what has caused it.
+    /// The name from which the refund's transfer ids and reference are derived: the shop's refund id, or a
+    /// name generated from the refund's cause.
     pub name: String,
-    /// The order whose seller returns the money. `None` if no seller had it.
+    /// The order whose seller funds the refund. `None` if no seller received the money.
     pub order: Option<String>,
-    /// Whether the seller has returned it, if there is one.
+    /// Whether the seller has been debited. Always `true` for a refund without an order.
     pub is_debited: bool,
-    /// The shop wants it made even if the seller lacks the money.
+    /// Whether the shop allows the refund to become a debt if the seller lacks the funds.
     pub may_owe: bool,
     /// The seller lacked the money, which became a debt.
     pub is_owed: bool,
-    /// The page whose money it is.
+    /// The number of the checkout session whose payment is refunded.
     pub session: u32,
-    /// The amount; all of it without one.
+    /// The amount, or `None` to refund the whole payment.
     pub amount: Option<Amount>,
-    /// What of it the marketplace returns.
+    /// The part funded from the marketplace's commission.
     pub commission: Amount,
-    /// What of it was held back, so that the seller never had it.
+    /// The part funded from held-back money, which the seller never received.
     pub held: Amount,
-    /// Its state.
+    /// The refund's state.
     pub state: RefundState,
-    /// The attempts to send it.
+    /// The retry and idempotency state of the request to the provider.
     pub sending: Sending,
-    /// Part of its reference. Above zero only in databases of schema 4 or older, where failed refunds were sent again.
+    /// A component of the refund's reference. Non-zero only for refunds from schema 4 or older, which resent
+    /// failed refunds.
     pub failed_attempts: u32,
-    /// Why it failed, or is going to once it is certain that the provider has not made it.
+    /// Why the refund failed. If this is set in the `Requested` state, the refund fails as soon as it is
+    /// certain that the provider has not executed it.
     pub failure: Option<String>,
-    /// What became of the money after a failure. `None` until it has moved.
+    /// The outcome of repaying the seller after a failure. `None` until the wallet has responded.
     pub repayment: Option<Repayment>,
-    /// A statement differs from what is known here, so the provider is asked again.
+    /// Set when a statement disagrees with our records, to make the executor query the provider again.
     pub is_in_doubt: bool,
-    /// The provider's token.
+    /// The provider's id of the refund.
     pub token: Option<String>,
-    /// When it is asked for again.
+    /// When to contact the provider next about this refund.
     pub next_poll: Time,
-    /// The day from which it should be in the provider's files.
+    /// When the refund was created. Reconciliation expects it in the provider's files from this day on.
     pub created_at: Time,
     /// Why the money goes back.
     pub reason: String,
@@ -104,7 +107,8 @@ impl Refund {
         uuid_of(&["returned-refund", checkout, &self.name])
     }
 
-    /// What the provider keeps with it, so that it can be found there.
+    /// Our reference for the refund. The provider stores it, so that we can look the refund up without
+    /// knowing the provider's id.
     #[must_use]
     pub fn reference(&self, checkout: &str) -> String {
         format!("{checkout}/refund/{}/{}", self.name, self.failed_attempts)
@@ -116,16 +120,16 @@ impl Refund {
         !matches!(self.state, RefundState::Failed | RefundState::Refused)
     }
 
-    /// Whether the provider has taken its amount from the payment.
+    /// Whether the provider has accepted the refund and deducted it from the payment.
     pub(super) fn is_accepted(&self) -> bool {
         matches!(self.state, RefundState::Pending | RefundState::Done)
     }
 }
 
-/// Why money cannot be returned.
+/// Why a refund request is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RefundError {
-    /// The seller has no money of this order.
+    /// The seller has not been credited for this order.
     #[error("the order is not paid")]
     NotPaid,
     /// The amount is zero, or more than is left.
@@ -134,17 +138,18 @@ pub enum RefundError {
         /// What can still be returned.
         left: Amount,
     },
-    /// The name stands for another refund.
+    /// The name is already used by a different refund.
     #[error("this id was used for another refund")]
     NameUsed,
 }
 
 impl Checkout {
-    /// Returns money of an order to the buyer; all that is left of it without an amount. A repeated request with the
-    /// same name changes nothing.
+    /// Requests a refund of an order. Without an `amount`, the whole remainder is refunded. The request is
+    /// idempotent on `name`.
     ///
     /// # Errors
-    /// The seller has no money of it, or the amount is above what is left.
+    /// The order is not paid, the amount is zero or exceeds the remainder, or `name` belongs to a different
+    /// refund.
     pub fn request_refund(
         &mut self,
         name: &str,
@@ -182,8 +187,8 @@ impl Checkout {
         }
     }
 
-    /// The marketplace's part of a further refund. It is in proportion to all refunds that count, so that the last one
-    /// returns the last unit too.
+    /// The commission that the marketplace returns for a further refund of `amount`. It is computed from the
+    /// running total of the refunds that `counts` selects, so the final refund leaves no rounding remainder.
     pub(super) fn commission_of(&self, order: &Order, amount: Amount, counts: fn(&Refund) -> bool) -> Amount {
         let earlier = || self.refunds_of(&order.id).filter(|refund| counts(refund));
         let returned: Amount = earlier().filter_map(|refund| refund.amount).sum();
@@ -199,13 +204,13 @@ impl Checkout {
         self.refunds.iter().filter(move |refund| refund.order.as_deref() == Some(order))
     }
 
-    /// How much of an order goes back to the buyer.
+    /// The total of an order's refunds, excluding failed and rejected ones.
     #[must_use]
     pub fn refunded(&self, order: &str) -> Amount {
         self.refunds_of(order).filter(|refund| refund.is_live()).filter_map(|refund| refund.amount).sum()
     }
 
-    /// Returns money that no seller has received.
+    /// Adds an automatic refund of money that no seller received.
     pub(super) fn add_own_refund(
         &mut self,
         mut name: String,
@@ -215,7 +220,8 @@ impl Checkout {
         now: Time,
     ) {
         if self.refunds.iter().any(|refund| refund.name == name) {
-            // The shop has used this name, and cannot use one with a slash.
+            // The shop has already used this name. Its ids cannot contain a slash, so the new name cannot
+            // collide.
             name += "/own";
         }
         self.add_refund(name, session, amount, reason, now);
@@ -257,7 +263,7 @@ impl Checkout {
 }
 
 impl Refund {
-    /// Has those pay for it who received the money of this order.
+    /// Charges the refund to `order`, to be funded by its seller, its commission and its held-back money.
     pub(super) fn charge_to(&mut self, order: &str, commission: Amount, held: Amount) {
         self.order = Some(order.to_owned());
         (self.is_debited, self.commission, self.held) = (false, commission, held);

@@ -1,11 +1,12 @@
-//! What the provider reports of refunds: those that were sent from here, those of its dashboard, and those that a
-//! restored backup lacks.
+//! Applies the provider's refund reports. They cover refunds that this service sent, refunds made in the
+//! provider's dashboard, and refunds missing from a restored database.
 
 use super::{Checkout, LONGEST_POLL, Refund, RefundReport, RefundState};
 use crate::money::Amount;
 use crate::time::Time;
 
-/// The name and the attempt in a reference of this checkout.
+/// Parses a report's reference into the refund's name and attempt number. Returns `None` if the reference
+/// does not belong to `checkout`.
 fn read_reference<'a>(checkout: &str, report: &'a RefundReport) -> Option<(&'a str, u32)> {
     let rest = report.reference.as_deref()?.strip_prefix(checkout)?.strip_prefix("/refund/")?;
     let (name, attempt) = rest.rsplit_once('/')?;
@@ -29,8 +30,8 @@ impl Checkout {
         self.refunds.iter().any(|refund| is_reported(refund, &self.id, report))
     }
 
-    /// Whether it is settled who has the checkout's money, and so who pays for refunds that are not known here. Their
-    /// reports must be kept until then.
+    /// Whether refunds that originated at the provider can be allocated yet, which requires knowing who
+    /// received the checkout's money. Until then, the caller must keep their reports for later.
     #[must_use]
     pub fn takes_new_refunds(&self) -> bool {
         self.is_decided() && !self.sessions.iter().any(|session| self.is_unsorted(session))
@@ -44,7 +45,8 @@ impl Checkout {
             refund.token = Some(report.token.clone());
             refund.next_poll = now.after(LONGEST_POLL);
             refund.is_in_doubt = false;
-            // Events come in any order. A bank may return a refund days after it was done, but a failure is final.
+            // Ignore stale reports, since events arrive out of order. `Done` can still become `Failed`,
+            // because a bank may return a refund days later, but `Failed` is final.
             let is_old = refund.state == RefundState::Failed
                 || (refund.state, report.state) == (RefundState::Done, RefundState::Pending);
             if !is_old {
@@ -63,14 +65,15 @@ impl Checkout {
         let own = read_reference(&self.id, report);
         let namesake = own.and_then(|(name, _)| self.refunds.iter().find(|refund| refund.name == name));
         if own.zip(namesake).is_some_and(|((_, attempt), known)| attempt < known.failed_attempts) {
-            // It failed, and was sent again under the next reference.
+            // The report is about an earlier attempt, which failed and was resent under a new reference.
             return;
         }
         let parts = match report.order.as_deref().and_then(|order| self.order(order)) {
             Some(order) if own.is_some() => vec![(Some(order.id.clone()), amount)],
             _ => self.divide_refund(session, amount),
         };
-        // A refund that the backup lacks keeps its name, so that its transfers count once.
+        // A refund lost in a database restore keeps its original name. Its transfers then derive the same
+        // ids, and the wallet deduplicates them.
         let restored = own.filter(|_| namesake.is_none() && parts.len() == 1);
         for (order, amount) in parts {
             let name = match (restored, &order) {

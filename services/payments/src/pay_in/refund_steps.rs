@@ -1,6 +1,7 @@
-//! The steps of a refund: take the money from the seller, send it, and return it to the seller if it fails.
+//! The steps of a refund: debit the seller, send the refund to the provider, and repay the seller if it
+//! fails.
 //!
-//! A refund that waits does not hold up the checkout's other work.
+//! A waiting refund does not block the checkout's other work.
 
 use super::{Action, Checkout, LONGEST_POLL, RefundState, Repayment};
 use crate::progress;
@@ -13,14 +14,14 @@ impl Checkout {
             .find_map(|index| self.next_transfer(index).or_else(|| self.next_request(index, now)))
     }
 
-    /// What the wallet has to do for a refund.
+    /// The next wallet transfer for the refund at `index`, if it needs one.
     fn next_transfer(&self, index: usize) -> Option<Action> {
         let refund = &self.refunds[index];
         let seller = self.order(refund.order.as_deref()?)?.seller.clone();
         let (number, amount) = (refund.number, refund.amount?);
         match refund.state {
             RefundState::Refused => None,
-            // The seller first: money that is with the buyer does not come back.
+            // Debit the seller first, because money refunded to the buyer cannot be recovered.
             _ if !refund.is_debited => Some(Action::Debit {
                 number,
                 seller,
@@ -34,7 +35,7 @@ impl Checkout {
         }
     }
 
-    /// What the provider has to do for a refund.
+    /// The next provider request for the refund at `index`, if one is due.
     fn next_request(&mut self, index: usize, now: Time) -> Option<Action> {
         let refund = &self.refunds[index];
         let is_open = matches!(refund.state, RefundState::Requested | RefundState::Pending);
@@ -46,7 +47,7 @@ impl Checkout {
         let session = self.sessions.iter().find(|session| session.number == refund.session)?;
         let refund = &mut self.refunds[index];
         let Some(payment) = session.payment.clone() else {
-            // The page's next poll brings the payment's id.
+            // The refund needs the provider's payment id. Wait for the session's next poll to supply it.
             refund.next_poll = session.next_poll.filter(|at| *at > now).unwrap_or(now.after(LONGEST_POLL));
             return None;
         };
@@ -55,7 +56,8 @@ impl Checkout {
             return Some(Action::FindRefund { number, payment, reference, token: refund.token.clone() });
         }
         if is_overtaken {
-            // The provider would take it from the other sellers' part of the payment.
+            // Another refund has already returned this money. Sending this one would take it out of the
+            // sellers' share of the payment.
             refund.failure.get_or_insert_with(|| "the money was refunded at the provider".to_owned());
         }
         match refund.sending.next(now, refund.failure.is_some()) {
@@ -105,7 +107,8 @@ impl Checkout {
 
     pub(super) fn refuse_debit(&mut self, number: u32, reason: &str) {
         let Some(refund) = self.refund_mut(number).filter(|refund| !refund.is_debited) else { return };
-        // With a token, the provider has made it without asking.
+        // Book a debt if the shop allows it, or if the provider has already executed the refund. A token
+        // before the debit means that the refund originated at the provider.
         if refund.may_owe || refund.token.is_some() {
             (refund.is_debited, refund.is_owed) = (true, true);
             return;

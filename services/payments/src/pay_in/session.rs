@@ -1,34 +1,37 @@
-//! Hosted pages: opened, polled and closed.
+//! Opens, polls and expires checkout sessions, the provider's hosted payment pages.
 //!
-//! If the answer to a request for a page is lost, the next attempt opens another page under a new key. That is safe: a
-//! buyer cannot pay at a page whose address this service never learned.
+//! If the response to an open request is lost, the retry opens another session under a new idempotency key.
+//! This is safe because a buyer cannot pay in a session whose URL this service never received.
 
 use super::{Action, Checkout, FailureCode, LONGEST_POLL, OrderStatus, SessionReport};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
 use std::time::Duration;
 
-/// The provider accepts a lifetime of 30 minutes to 24 hours, by its own clock and from the moment when the request arrives.
-/// These leave ten minutes for both. A page that outlives its checkout is closed by a request.
+/// Bounds on a checkout session's lifetime. The provider accepts 30 minutes to 24 hours, measured on its own
+/// clock from the request's arrival, so both bounds leave ten minutes for skew and latency. A session that
+/// outlives its checkout is expired explicitly.
 const LONGEST_PAGE: Duration = Duration::from_secs(24 * 3600 - 600);
 const SHORTEST_PAGE: Duration = Duration::from_secs(40 * 60);
-/// The first and the longest interval at which an open page is asked for, in case its webhook is lost.
+/// The initial interval for polling an open session, in case its webhook is lost. It doubles up to
+/// `LONGEST_POLL`.
 const FIRST_POLL: Duration = Duration::from_secs(60);
-/// A bank may confirm a payment after the provider has closed the page. Hours after which a closed page is asked for.
+/// Hours between successive polls of an expired session. A bank may confirm a payment after the session has
+/// expired.
 const LATE_POLLS: [u64; 4] = [1, 6, 24, 72];
 
-/// The state of a hosted page.
+/// The state of a checkout session. It only advances, in declaration order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SessionState {
-    /// The provider was asked for it, and its answer is not known.
+    /// The session was requested, but no response has arrived.
     Requested,
     /// The buyer can pay.
     Open,
-    /// The buyer has finished, and the bank has not.
+    /// The buyer has submitted the payment, and the bank is still processing it.
     Processing,
-    /// It ended without money.
+    /// The session ended without a payment.
     Expired,
-    /// The provider refused to open it.
+    /// The request to open the session was rejected.
     Refused,
     /// The buyer has paid.
     Paid,
@@ -46,22 +49,22 @@ impl SessionState {
     ];
 }
 
-/// A hosted page of the provider.
+/// A checkout session: a payment page hosted by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Session {
-    /// 1 for the first page of a checkout.
+    /// The session's number within the checkout, starting at 1.
     pub number: u32,
-    /// Its state.
+    /// The session's state.
     pub state: SessionState,
-    /// The provider's token.
+    /// The provider's id of the session.
     pub token: Option<String>,
     /// Where the buyer pays.
     pub url: Option<String>,
-    /// When the provider was first asked for it.
+    /// When the session was requested from the provider.
     pub requested_at: Time,
-    /// How often it was asked for since its state has changed.
+    /// The number of polls since the last state change.
     pub polls: u32,
-    /// When it is asked for again.
+    /// When to poll the provider next.
     pub next_poll: Option<Time>,
     /// The provider's id of the payment.
     pub payment: Option<String>,
@@ -70,7 +73,6 @@ pub struct Session {
 }
 
 impl Session {
-    /// A page that the provider is asked for.
     fn new(number: u32, now: Time) -> Self {
         Self {
             number,
@@ -89,7 +91,7 @@ impl Session {
         self.next_poll.is_some_and(|at| at <= now)
     }
 
-    /// The time until it is asked for again.
+    /// The delay until the next poll, or `None` to stop polling.
     fn poll_interval(&self) -> Option<Duration> {
         match self.state {
             SessionState::Requested | SessionState::Refused => None,
@@ -100,7 +102,7 @@ impl Session {
                 let hours = LATE_POLLS.get(usize::try_from(self.polls).ok()?)?;
                 Some(Duration::from_secs(hours * 3600))
             }
-            // Its payment may not be known yet.
+            // Keep polling a paid session until the provider reports its payment id.
             SessionState::Paid => self.payment.is_none().then_some(LONGEST_POLL),
         }
     }
@@ -111,7 +113,7 @@ impl Checkout {
         let is_payable = self.is_payable();
         let current = self.sessions.last().map(|session| session.number);
         let is_late = now >= self.pay_until;
-        // A closed page takes no payment.
+        // Expire open sessions that must no longer take a payment, and poll those that are due.
         for session in &mut self.sessions {
             let is_current = is_payable && Some(session.number) == current;
             let Session { number, state, .. } = *session;
@@ -121,7 +123,8 @@ impl Checkout {
                     return Some(Action::ExpireSession { number, token });
                 }
                 (SessionState::Requested, _) => {
-                    // The request is over, and has brought no page.
+                    // The open request ended without returning a session. Abandon it, and open a new one if
+                    // still needed.
                     session.state = SessionState::Expired;
                     self.wants_page |= is_current;
                 }
@@ -132,7 +135,8 @@ impl Checkout {
             }
         }
         let last = self.sessions.last().map(|session| session.state);
-        // If the last page was paid and the checkout is still payable, its money was returned.
+        // `Paid` also counts as having no usable session: if the checkout is still payable, that payment was
+        // refunded.
         let has_no_page = last.is_none_or(|state| state > SessionState::Processing);
         if is_payable && has_no_page && !self.has_payment() {
             if is_late {
@@ -158,8 +162,9 @@ impl Checkout {
         Action::OpenSession { number, key: format!("{}/{number}", self.id), expires_at }
     }
 
-    /// Whether this answers a request for a page while a later one is in flight, as after an operator's resend. If each answer then gave
-    /// up the other's page for a new one, the buyer would never get any.
+    /// Whether `report` responds to an earlier open request while a later one is in flight, as can happen
+    /// after an operator's resend. If each response abandoned the other's session and opened a new one, the
+    /// buyer would never get a session.
     #[must_use]
     pub fn is_overtaken(&self, report: &SessionReport) -> bool {
         let is_answered =
@@ -169,7 +174,7 @@ impl Checkout {
         })
     }
 
-    /// Whether this installation opened the page.
+    /// Whether this installation opened the reported session.
     #[must_use]
     pub fn owns(&self, report: &SessionReport) -> bool {
         report.is_own || self.sessions.iter().any(|session| session.token.as_ref() == Some(&report.token))
@@ -182,7 +187,7 @@ impl Checkout {
             self.sessions.iter().position(is_it)
         };
         let index = by_token.or_else(by_number).unwrap_or_else(|| {
-            // Opened before an older backup of the database was restored.
+            // The session is ours but unknown, so it was lost in a database restore. Add it again.
             let next = self.sessions.iter().map(|session| session.number).max().unwrap_or(0) + 1;
             let is_free = |number: &u32| self.sessions.iter().all(|session| session.number != *number);
             self.sessions.push(Session::new(report.number.filter(is_free).unwrap_or(next), now));
@@ -193,12 +198,12 @@ impl Checkout {
         session.token = Some(report.token);
         session.url = report.url.or(session.url.take());
         session.payment = report.payment.or(session.payment.take());
-        // Webhooks come in any order: a state never goes back.
+        // Webhooks arrive out of order, so never move the state backwards.
         session.state = session.state.max(report.state);
         if session.state == SessionState::Paid {
             session.paid = session.paid.or(report.amount);
         }
-        // A repeated webhook does not replace a question.
+        // A duplicate webhook must not postpone the next poll.
         if session.state != before || session.is_due(now) {
             session.polls = if session.state == before { session.polls + 1 } else { 0 };
             session.next_poll = session.poll_interval().map(|interval| now.after(interval));

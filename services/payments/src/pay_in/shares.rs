@@ -1,25 +1,28 @@
-//! Who has how much of a payment, and so who pays when the provider takes some of it back.
+//! Computes each order's share of a payment. The shares decide who pays for a dispute, or for a refund made
+//! at the provider.
 //!
-//! Money is *unowned* if no seller received it: a second or late payment, or the part of an order that was given up.
+//! Money is *unowned* if no seller received it: a duplicate or late payment, or the amount of an order that
+//! an operator gave up.
 
 use super::{Checkout, Order, OrderStatus, Refund, RefundState, Repayment};
 use crate::money::Amount;
 use crate::time::Time;
 
 impl Checkout {
-    /// What the buyer paid at a page.
+    /// The amount that the buyer paid in a checkout session.
     fn paid_at(&self, session: u32) -> Amount {
         let paid = self.sessions.iter().find(|known| known.number == session).and_then(|known| known.paid);
         paid.map_or_else(|| self.total(), |(amount, _)| amount)
     }
 
-    /// What a refund returns.
+    /// The amount of a refund. A refund without an explicit amount covers its session's whole payment.
     #[must_use]
     pub fn amount_of(&self, refund: &Refund) -> Amount {
         refund.amount.unwrap_or_else(|| self.paid_at(refund.session))
     }
 
-    /// What each order has of a page's money after the refunds that count. The last share is the unowned one.
+    /// Each order's share of a session's payment, net of the refunds that `counts` selects. The last entry
+    /// has no order: it is the money that no seller received.
     fn shares(&self, session: u32, counts: fn(&Refund) -> bool) -> Vec<(Option<&Order>, Amount)> {
         let is_paid = |order: &&Order| self.accepted == Some(session) && order.status != OrderStatus::Failed;
         let orders = || self.orders.iter().filter(is_paid);
@@ -42,13 +45,14 @@ impl Checkout {
         self.shares(session, counts).last().map_or(Amount::ZERO, |(_, amount)| *amount)
     }
 
-    /// The unowned money of a page that the provider still has.
+    /// The part of a session's payment that no seller received and that the provider has not refunded yet.
     pub(super) fn unowned_left(&self, session: u32) -> Amount {
         self.unowned(session, Refund::is_accepted)
     }
 
-    /// The shares that pay when the provider takes an amount. They are what is left after refunds, unless that is less
-    /// than the amount: then the provider has taken refunded money too.
+    /// The shares that bear a withdrawal of `amount` by the provider. They are normally net of refunds. If
+    /// that leaves less than `amount`, the withdrawal includes refunded money, so pending refunds are
+    /// ignored, and then all refunds.
     fn shares_for(&self, session: u32, amount: Amount) -> Vec<(Option<&Order>, Amount)> {
         let counts: [fn(&Refund) -> bool; 2] =
             [Refund::is_accepted, |refund| refund.state == RefundState::Done];
@@ -57,7 +61,8 @@ impl Checkout {
         enough.unwrap_or_else(|| self.shares(session, |_| false))
     }
 
-    /// Divides a refund that names no order: unowned money first, the rest among the orders in proportion.
+    /// Allocates a refund that names no order: first to money that no seller received, then pro rata to the
+    /// orders.
     pub(super) fn divide_refund(&self, session: u32, amount: Amount) -> Vec<(Option<String>, Amount)> {
         let unowned = self.unowned_left(session).min(amount);
         let mut shares = self.shares_for(session, amount);
@@ -71,10 +76,11 @@ impl Checkout {
         parts
     }
 
-    /// Who pays for a dispute over a payment, and in which proportion. `None` stands for unowned money.
+    /// The orders that bear a dispute over `payment`, with their weights. `None` stands for money that no
+    /// seller received.
     #[must_use]
     pub fn dispute_shares(&self, payment: &str, amount: Amount, now: Time) -> Vec<(Option<Order>, Amount)> {
-        // The dispute may arrive before the executor has looked at the payment.
+        // The dispute may arrive before the executor has accepted the payment, so run that step on a copy.
         let mut sorted = self.clone();
         sorted.sort_payments(now);
         let session = sorted.sessions.iter().find(|session| session.payment.as_deref() == Some(payment));
@@ -82,7 +88,7 @@ impl Checkout {
         shares.into_iter().map(|(order, left)| (order.cloned(), left)).collect()
     }
 
-    /// Money of failed refunds that could not return to a seller.
+    /// The total of failed refunds whose money could not be returned to a seller.
     #[must_use]
     pub fn unclaimed(&self) -> Amount {
         let has_failed = |number: &u32| {

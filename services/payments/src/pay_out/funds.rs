@@ -1,19 +1,21 @@
-//! Pay-outs that wait for funds. New money is pending at the provider for days, and it keeps the money of some payment methods in
-//! source balances of their own, from which it takes only on request.
+//! Handles pay-outs that wait for funds at the provider.
+//!
+//! New money stays pending there for days. The provider also keeps separate source balances for some payment
+//! methods, and draws on one only if the request names it.
 
 use super::PayOut;
 use crate::money::Amount;
 use crate::time::Time;
 use std::time::Duration;
 
-/// The first and the longest pause while money is pending.
+/// The initial and maximum interval for polling the balance while funds are pending.
 const FIRST_PAUSE: Duration = Duration::from_secs(5);
 const LONGEST_PAUSE: Duration = Duration::from_secs(3600);
 
 /// One of the provider's balances in a currency.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Funds {
-    /// The provider's name of it. `None` if it has only one.
+    /// The provider's name for this source balance. `None` if the provider has only one balance.
     pub source: Option<String>,
     /// What can be paid out now.
     pub available: Amount,
@@ -24,7 +26,8 @@ pub struct Funds {
 impl PayOut {
     pub(super) fn lack_funds(&mut self, now: Time, reason: String) {
         self.sending.spend_key(true);
-        // A balance that seems sufficient and is not must not cause a loop.
+        // Retry immediately only the first time. Back off after that, so that a balance that looks sufficient
+        // but is not cannot cause a busy loop.
         if self.sending.key == 0 {
             self.progress.proceed(now);
         } else {

@@ -1,4 +1,4 @@
-//! The states of a pay-out, what it asks for, and what it is told.
+//! The states, actions and inputs of the pay-out state machine.
 
 use super::{Funds, ReversalReport};
 use crate::money::{Amount, Currency};
@@ -9,13 +9,13 @@ use std::time::Duration;
 /// The state of a pay-out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PayOutStatus {
-    /// The money is to be withheld.
+    /// The money has not been reserved in the wallet yet.
     Requested,
-    /// Nothing was paid: the wallet or the rules refuse.
+    /// The wallet or the pay-out policy rejected the request. Nothing was paid.
     Refused,
-    /// The money is withheld, and the provider pays it.
+    /// The money is reserved in the wallet while the provider pays it out.
     Pending,
-    /// The connected account, or the bank, has it.
+    /// The connected account or the bank has received the money.
     Paid,
     /// The provider could not pay it. The money is available again.
     Failed,
@@ -35,18 +35,18 @@ impl PayOutStatus {
     ];
 }
 
-/// How far the provider is. States are in the order in which they can follow each other.
+/// The state of a pay-out at the provider. It only advances, in declaration order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ProviderState {
-    /// As far as is known, it has no such pay-out.
+    /// As far as we know, the provider has no such pay-out.
     Unsent,
-    /// It has refused the request.
+    /// The provider rejected the request, or an operator gave it up.
     Refused,
-    /// It pays.
+    /// The provider is processing the pay-out.
     Pending,
     /// The bank has the money.
     Paid,
-    /// It could not pay, or the bank has returned the money.
+    /// The provider could not pay, or the bank returned the money.
     Failed,
 }
 
@@ -61,14 +61,14 @@ impl ProviderState {
     ];
 }
 
-/// What to do next.
+/// The next request that the executor must make for a pay-out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Withhold the money.
+    /// Reserve the money with a hold in the wallet.
     Hold,
-    /// Transfer the withheld money to the clearing account.
+    /// Post the hold, which moves the money to the clearing account.
     Post,
-    /// Release the withheld money.
+    /// Void the hold, which makes the money available again.
     Release,
     /// Transfer the money back into the wallet.
     Return {
@@ -79,9 +79,9 @@ pub enum Action {
     Find,
     /// Ask the provider which of its source balances has the money.
     AskBalance,
-    /// Send it to the provider.
+    /// Send the pay-out to the provider.
     Send {
-        /// The number of the idempotency key.
+        /// The counter from which the idempotency key is derived.
         key: u32,
     },
     /// List the transfer's reversals.
@@ -92,7 +92,7 @@ pub enum Action {
         name: String,
         /// The amount.
         amount: Amount,
-        /// The number of the idempotency key.
+        /// The counter from which the idempotency key is derived.
         key: u32,
     },
     /// Transfer the money of a reversal back into the wallet.
@@ -104,23 +104,23 @@ pub enum Action {
         /// The id of the transfer.
         transaction_id: String,
     },
-    /// Ask for its state.
+    /// Poll the pay-out's state at the provider.
     Ask {
-        /// The provider's id.
+        /// The provider's id of the pay-out.
         token: String,
     },
 }
 
-/// What a provider says of a pay-out.
+/// A pay-out as reported by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PayOutReport {
-    /// Our id, as the provider keeps it.
+    /// Our pay-out id, read from the provider's metadata.
     pub id: String,
-    /// The account, as the provider keeps it.
+    /// The wallet account, read from the provider's metadata.
     pub account: String,
-    /// The provider's id.
+    /// The provider's id of the pay-out.
     pub token: String,
-    /// Its state.
+    /// The pay-out's state at the provider.
     pub state: ProviderState,
     /// Why it failed.
     pub reason: Option<String>,
@@ -132,30 +132,30 @@ pub struct PayOutReport {
     pub reversed: Amount,
     /// Where the money goes.
     pub destination: String,
-    /// When the provider has taken it.
+    /// When the provider created the pay-out.
     pub created_at: Time,
 }
 
-/// What happened.
+/// A response or event that drives the pay-out state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The wallet has the hold: in this state, and since this time.
+    /// The wallet reported the hold's state and timestamp.
     Hold(HoldState, Time),
-    /// The wallet or the rules refuse to withhold the money, for good.
+    /// The wallet or the pay-out policy permanently rejected the hold.
     NotHeld(String),
     /// The money is in the wallet again.
     Returned,
-    /// The wallet refuses something that it should do.
+    /// The wallet rejected a request to post or void the hold, or to return the money.
     WalletRefused(String),
-    /// The provider reports it: as an answer, or by a webhook in any order.
+    /// The provider reported the pay-out, in a response or a webhook. Webhooks can arrive out of order.
     Report(PayOutReport),
-    /// The provider does not know it.
+    /// A lookup at the provider did not find the pay-out.
     Unknown,
     /// The provider refuses to pay.
     SendRefused(String),
-    /// The provider has stored an error under the idempotency key, which leaves open what was done.
+    /// The provider cached an error under the idempotency key. The pay-out may or may not have been created.
     KeySpent(String),
-    /// The provider's balance is too low. That error is stored under the key too.
+    /// The balance at the provider is too low. This error is also cached under the idempotency key.
     LacksFunds(String),
     /// The provider's balances in the pay-out's currency. `None` if it does not show them.
     Balance(Option<Vec<Funds>>),
@@ -169,15 +169,15 @@ pub enum Input {
     ReversalKeySpent(String, String),
     /// The money of the reversal with this name is in the wallet.
     ReversalCredited(String),
-    /// The wallet refuses to take it.
+    /// The wallet rejected the credit for the named reversal, with this reason.
     ReversalCreditRefused(String, String),
-    /// The provider refuses another request.
+    /// The provider rejected a request other than creating a pay-out or reversal.
     Refused(String),
-    /// There is no answer, or one that says to try again.
+    /// The request got no response, or a retryable error.
     Unanswered {
-        /// What is known of it.
+        /// A description of the failure.
         reason: String,
-        /// How long to wait at least.
+        /// The minimum delay before a retry.
         wait: Option<Duration>,
     },
 }

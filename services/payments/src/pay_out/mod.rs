@@ -1,7 +1,9 @@
-//! Pay-out: money that leaves a wallet for its owner's connected account at the provider, or for the operator's own bank.
+//! Pay-out: the state machine that moves money from a wallet to its owner's connected account at the
+//! provider, or to the operator's own bank.
 //!
-//! This is a core, as `pay_in` is: [`PayOut::plan`] says what to do next, the driver stores the state, does it, and
-//! gives the answer to [`PayOut::handle`].
+//! Like `pay_in`, this module does no I/O. [`PayOut::plan`] returns the next action. The executor persists
+//! the state, performs the action, and passes the response to [`PayOut::handle`]. A hold in the wallet keeps
+//! the money from being spent until the provider's outcome is known.
 //!
 //! ```text
 //!   REQUESTED ──▶ the money is withheld: PENDING ──▶ does the provider know it? ──▶ no: it is sent
@@ -12,9 +14,10 @@
 //! ```
 //!
 //! # Invariants
-//! - The provider pays only what the wallet withholds at that time.
-//! - The provider is asked by our reference before anything is sent, so a restored backup pays nothing again.
-//! - Money is released only once it is certain that the provider does not pay.
+//! - A pay-out is sent to the provider only while its money is on hold in the wallet.
+//! - Every send is preceded by a lookup of our reference at the provider, so a database restore cannot cause
+//!   a double payment.
+//! - The hold is voided only once it is certain that the provider will not pay.
 
 mod funds;
 mod messages;
@@ -32,20 +35,20 @@ use crate::time::Time;
 use crate::wallet::HoldState;
 use std::time::Duration;
 
-/// The first and the longest interval at which the provider is asked about a pay-out on its way.
+/// The initial and maximum interval for polling a pending pay-out.
 const FIRST_POLL: Duration = Duration::from_secs(300);
 const LONGEST_POLL: Duration = Duration::from_secs(6 * 3600);
-/// A bank may return money that it has received. Days after which a finished pay-out is asked for.
+/// Days between successive polls of a paid pay-out, because the bank may still return the money.
 const LATE_POLLS: [u64; 4] = [1, 3, 7, 14];
-/// The ids of connected accounts begin like this.
+/// The prefix of the provider's connected account ids.
 pub const CONNECTED_ACCOUNT: &str = "acct_";
 
 /// Money that leaves a wallet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PayOut {
-    /// The caller's id.
+    /// The pay-out id, chosen by the caller.
     pub id: String,
-    /// The account that pays.
+    /// The wallet account to debit.
     pub account: String,
     /// The amount.
     pub amount: Amount,
@@ -53,44 +56,48 @@ pub struct PayOut {
     pub currency: Currency,
     /// The provider's id of a connected account, or of a bank account or card of the operator.
     pub destination: String,
-    /// What the wallet has done. `None` before it was asked, and if it has refused.
+    /// The state of the hold in the wallet. `None` until the wallet confirms the hold, or if the hold was
+    /// rejected.
     pub hold: Option<HoldState>,
     /// The money has come back into the wallet.
     pub is_returned: bool,
-    /// The wallet or the rules have refused to withhold the money.
+    /// Whether the wallet or the pay-out policy rejected the hold.
     pub is_refused: bool,
-    /// Transfers back into the wallet that it has refused for good. Their ids are used up.
+    /// The number of return transfers that the wallet rejected permanently. Each consumed its transfer id, so
+    /// the next id is derived from this count.
     pub refused_returns: u32,
-    /// What the provider has done.
+    /// The pay-out's state at the provider.
     pub provider: ProviderState,
-    /// The provider's id.
+    /// The provider's id of the pay-out.
     pub token: Option<String>,
-    /// The attempts to send it.
+    /// The retry and idempotency state of the request to the provider.
     pub sending: Sending,
-    /// The provider's balance was too low, and is asked for before the next attempt.
+    /// Set when the balance at the provider was too low. The balance is then checked before the next attempt.
     pub awaits_funds: bool,
-    /// The source balance that pays it. It changes only while the idempotency key is spent.
+    /// The provider's source balance to pay from. It changes only after the idempotency key is spent, so one
+    /// key never covers two different requests.
     pub source: Option<String>,
     /// How much of it the provider reports as reversed.
     pub reversed: Amount,
     /// Money that is taken back from the connected account.
     pub reversals: Vec<Reversal>,
-    /// The time from which on the provider may know it.
+    /// The earliest time at which the provider could have created the pay-out. Lookups search from this time
+    /// on.
     pub since: Time,
-    /// How often the provider was asked since its state has changed.
+    /// The number of polls since the last state change at the provider.
     pub polls: u32,
-    /// When it is asked again.
+    /// When to poll the provider next.
     pub next_poll: Option<Time>,
     /// Why it was refused, failed or returned.
     pub reason: Option<String>,
-    /// When it was asked for.
+    /// When the pay-out was requested.
     pub created_at: Time,
-    /// When it goes on.
+    /// The due time, backoff and dead-letter state.
     pub progress: Progress,
 }
 
 impl PayOut {
-    /// A pay-out that is asked for.
+    /// Creates a newly requested pay-out.
     #[must_use]
     pub fn new(
         id: String,
@@ -126,7 +133,7 @@ impl PayOut {
         }
     }
 
-    /// A pay-out that only the provider knows, since an older backup of the database was restored.
+    /// Rebuilds a pay-out that was lost in a database restore from the provider's report.
     #[must_use]
     pub fn of_report(report: PayOutReport, now: Time) -> Self {
         let (id, account, destination) =
@@ -137,7 +144,7 @@ impl PayOut {
         found
     }
 
-    /// Its state.
+    /// The overall status that callers see.
     #[must_use]
     pub fn status(&self) -> PayOutStatus {
         match self.hold {
@@ -153,13 +160,13 @@ impl PayOut {
         }
     }
 
-    /// Whether it goes to a connected account.
+    /// Whether the destination is a connected account. The provider calls such a pay-out a transfer.
     #[must_use]
     pub fn is_transfer(&self) -> bool {
         self.destination.starts_with(CONNECTED_ACCOUNT)
     }
 
-    /// The id under which the wallet withholds the money.
+    /// The transaction id of the hold in the wallet.
     #[must_use]
     pub fn hold_id(&self) -> String {
         uuid_of(&["pay-out", &self.id])
@@ -171,7 +178,7 @@ impl PayOut {
         uuid_of(&["returned-pay-out", &self.id, &self.refused_returns.to_string()])
     }
 
-    /// Says what to do next. Store the state before you do it.
+    /// Returns the next action. The caller must persist the pay-out before performing it.
     pub fn plan(&mut self, now: Time) -> Option<Action> {
         if self.progress.is_waiting(now) {
             return None;
@@ -248,10 +255,11 @@ impl PayOut {
         }
     }
 
-    /// Takes an answer or an event. Both may come twice, late and in any order.
+    /// Applies a response or an event. Inputs may be duplicated, delayed or reordered.
     pub fn handle(&mut self, now: Time, input: Input) {
         match input {
-            // Otherwise the pauses between attempts would never grow: the question before each attempt is answered.
+            // Keep the failure count. A successful lookup precedes each retry, so resetting the count here
+            // would keep the backoff from ever growing.
             Input::Unknown | Input::Reversals(_) => self.progress.proceed(now),
             Input::Unanswered { .. }
             | Input::KeySpent(_)
@@ -262,13 +270,13 @@ impl PayOut {
         }
         match input {
             Input::Hold(state, since) => {
-                // A hold ends once.
+                // A posted or voided hold is final, so ignore later reports about it.
                 if self.hold.is_none_or(|hold| hold == HoldState::Held) {
                     self.hold = Some(state);
                 }
                 self.since = self.since.min(since);
             }
-            // Another process was faster.
+            // The rejection is stale: another process has already placed the hold.
             Input::NotHeld(_) if self.hold.is_some() => {}
             Input::NotHeld(reason) if self.provider > ProviderState::Refused => {
                 self.progress.stop(format!(
@@ -296,7 +304,7 @@ impl PayOut {
             Input::Balance(funds) if self.provider == ProviderState::Unsent && self.awaits_funds => {
                 self.handle_balance(now, funds.as_deref());
             }
-            // It was given up meanwhile, or another process was faster.
+            // The pay-out was given up in the meantime, or another process has already sent it.
             Input::LacksFunds(_) => self.sending.spend_key(true),
             Input::Balance(_) => {}
             Input::KeySpent(reason) => {
@@ -363,7 +371,7 @@ impl PayOut {
         self.reversed = self.reversed.max(report.reversed);
         self.token = Some(report.token);
         self.since = self.since.min(report.created_at);
-        // Webhooks come in any order: a state never goes back.
+        // Webhooks arrive out of order, so never move the state backwards.
         self.provider = self.provider.max(report.state);
         if self.provider != before {
             self.sending.is_absent = false;
@@ -375,14 +383,14 @@ impl PayOut {
         }
     }
 
-    /// Goes on after an operator has looked at it. The provider is asked before anything is sent again.
+    /// Resumes the pay-out at an operator's request. The provider is queried before anything is resent.
     pub fn resume(&mut self, now: Time) {
         self.progress.resume(now);
         self.sending.is_absent = false;
         self.next_poll = self.next_poll.map(|at| at.min(now));
     }
 
-    /// The provider's files show something that is not known here: it is asked at once.
+    /// Schedules an immediate poll, because the provider's files show something that our records lack.
     pub fn ask_again(&mut self, now: Time) {
         self.next_poll = self.token.is_some().then_some(now);
         if self.progress.stopped.is_none() {
@@ -390,7 +398,7 @@ impl PayOut {
         }
     }
 
-    /// Gives it up: the money is released as soon as it is certain that the provider does not pay.
+    /// Abandons the pay-out. The hold is voided as soon as it is certain that the provider will not pay.
     pub fn give_up(&mut self, now: Time) {
         self.resume(now);
         if self.provider == ProviderState::Unsent && !self.is_refused {

@@ -6,19 +6,20 @@ use crate::money::Amount;
 use crate::sending::{Sending, Step};
 use crate::time::Time;
 
-/// Reversals that a caller can request of one pay-out. One page of the provider's list holds them all.
+/// The maximum number of reversals that callers can request per pay-out. They all fit on one page of the
+/// provider's list.
 const MOST_REVERSALS: usize = 50;
 
 /// The state of a reversal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReversalState {
-    /// It is to be sent, or was, and the answer is not known.
+    /// The request has not been sent yet, or its outcome is unknown.
     Requested,
-    /// The provider has made it, and the wallet lacks the money.
+    /// The provider has executed the reversal, but the wallet has not been credited yet.
     Pending,
     /// The money is in the wallet.
     Done,
-    /// The provider refuses it.
+    /// The provider rejected the reversal, or an operator gave it up.
     Failed,
 }
 
@@ -32,33 +33,35 @@ impl ReversalState {
     ];
 }
 
-/// Money of a pay-out that is taken back.
+/// A full or partial reversal of a pay-out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reversal {
-    /// The caller's id, or the provider's if it was made in the dashboard.
+    /// The reversal id chosen by the caller, or the provider's id for a reversal made in its dashboard.
     pub name: String,
     /// The amount.
     pub amount: Amount,
-    /// Its state.
+    /// The reversal's state.
     pub state: ReversalState,
-    /// The provider's id.
+    /// The provider's id of the reversal.
     pub token: Option<String>,
-    /// The attempts to send it.
+    /// The retry and idempotency state of the request to the provider.
     pub sending: Sending,
-    /// Why it failed, or is going to once it is certain that the provider has not made it.
+    /// Why the reversal failed. If this is set in the `Requested` state, the reversal fails as soon as it is
+    /// certain that the provider has not executed it.
     pub failure: Option<String>,
-    /// Transfers that the wallet has refused for good. Their ids are used up.
+    /// The number of credits that the wallet rejected permanently. Each consumed its transfer id, so the next
+    /// id is derived from this count.
     pub refused_credits: u32,
     /// When it was requested or first reported.
     pub created_at: Time,
 }
 
-/// What a provider says of a reversal.
+/// A reversal as reported by the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReversalReport {
-    /// The provider's id.
+    /// The provider's id of the reversal.
     pub token: String,
-    /// The caller's id, as the provider keeps it.
+    /// The reversal id chosen by the caller, read from the provider's metadata.
     pub name: Option<String>,
     /// The amount.
     pub amount: Amount,
@@ -67,13 +70,13 @@ pub struct ReversalReport {
 /// Why a pay-out cannot be reversed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReversalError {
-    /// It is no paid transfer.
+    /// The pay-out is not paid, or did not go to a connected account.
     #[error("only a pay-out that was paid to a connected account can be reversed")]
     NotReversible,
     /// The amount is above what is left.
     #[error("the amount is above what is left of the pay-out")]
     TooMuch,
-    /// The name stands for another reversal.
+    /// The name is already used by a different reversal.
     #[error("this id was used for another reversal")]
     NameUsed,
     /// The limit of reversals is reached.
@@ -103,10 +106,11 @@ impl Reversal {
 }
 
 impl PayOut {
-    /// Takes money back from the connected account; all that is left without an amount. A repeated request changes nothing.
+    /// Requests a reversal from the connected account. Without an `amount`, the whole remainder is reversed.
+    /// The request is idempotent on `name`.
     ///
     /// # Errors
-    /// The pay-out has not that much to reverse, or the name is taken.
+    /// The pay-out cannot be reversed by this amount, or `name` belongs to a different reversal.
     pub fn request_reversal(
         &mut self,
         name: &str,

@@ -23,7 +23,7 @@ use std::process::{Command, ExitCode};
 const LONGEST_NAME: usize = 16;
 const LONGEST_REASON: usize = 32;
 
-/// A line for each pay-out and dispute that waits for an operator.
+/// Appends a line to `text` for each dead-lettered pay-out, dispute and debt.
 pub(super) fn stopped(connection: &mut Connection, text: &mut String) -> anyhow::Result<()> {
     let rows = connection.query(
         "SELECT 'pay-out' AS kind, pay_out_id AS id, created_at, stopped FROM pay_out WHERE stopped IS NOT NULL
@@ -39,7 +39,7 @@ pub(super) fn stopped(connection: &mut Connection, text: &mut String) -> anyhow:
     Ok(())
 }
 
-/// The story of a pay-out or a dispute. `None` if there is neither with this id.
+/// Formats a pay-out or dispute with its history. Returns `None` if neither has this id.
 pub(super) fn show(connection: &mut Connection, id: &str) -> anyhow::Result<Option<String>> {
     let (mut text, story, stopped) = if let Some(pay_out) = pay_outs::find(connection, id)? {
         let status = name_of(&PayOutStatus::NAMES, pay_out.status());
@@ -84,7 +84,7 @@ fn describe(dispute: &Dispute) -> String {
     format!("{created_at} {id}: {amount} {currency} of {checkout} ({reason}), {status}{due}\n")
 }
 
-/// Lets a pay-out or a dispute go on, or gives a pay-out up. `false` if there is neither with this id.
+/// Resumes or abandons a pay-out or dispute. Returns `false` if neither has this id.
 pub(crate) fn resume(
     connection: &mut Connection,
     id: &str,
@@ -142,7 +142,7 @@ pub(crate) fn disputes(config: &Path, all: bool, most: u32) -> anyhow::Result<Ex
     Ok(ExitCode::SUCCESS)
 }
 
-/// What `lockstep payments verify` is asked for.
+/// The arguments of `lockstep payments verify`.
 #[derive(Clone, Debug)]
 pub(crate) struct Verification<'a> {
     pub(crate) account: &'a str,
@@ -152,7 +152,7 @@ pub(crate) struct Verification<'a> {
     pub(crate) participant: Option<u32>,
 }
 
-/// Changes the level of an account: first in the exchange's log, then in the database.
+/// Changes an account's verification level, first in the exchange's log and then in the database.
 pub(crate) fn verify(config: &Path, wanted: &Verification<'_>) -> anyhow::Result<ExitCode> {
     let Verification { account, level, by, why, participant } = *wanted;
     for (name, text, longest) in [("--by", by, LONGEST_NAME), ("--why", why, LONGEST_REASON)] {
@@ -173,7 +173,8 @@ pub(crate) fn verify(config: &Path, wanted: &Verification<'_>) -> anyhow::Result
         found.with_context(|| format!("the wallet has no account {account:?} of this service's key"))?;
     let number =
         found.get("number").and_then(Value::as_u64).context("the wallet does not show its number")?;
-    // The command sets both, so what an operator has allowed before is repeated.
+    // `lockstep account` sets both the status and the overdraft flag, so pass an existing overdraft again to
+    // keep it.
     let has_overdraft = found.get("overdraft").and_then(Value::as_bool).unwrap_or(false);
     let mut commands =
         vec![vec!["account".to_owned(), number.to_string(), level.account_status().to_owned()]];
@@ -205,7 +206,7 @@ pub(crate) fn verify(config: &Path, wanted: &Verification<'_>) -> anyhow::Result
     Ok(ExitCode::SUCCESS)
 }
 
-/// Gives an operator's command to the exchange, which records it with name and reason.
+/// Submits an operator command through the exchange's console. The exchange logs it with the name and reason.
 fn sequence(operator: &OperatorEntry, command: &[String], by: &str, why: &str) -> anyhow::Result<()> {
     let mut console = Command::new(&operator.command);
     console.args(command).arg("--config").arg(&operator.config).args(["--yes", "--by", by, "--why", why]);

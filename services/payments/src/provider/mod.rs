@@ -1,5 +1,5 @@
-//! Payment providers behind one trait. A provider here is a protocol without a network: it makes requests and reads
-//! answers, and the executor sends them.
+//! The [`Provider`] trait, which abstracts a payment provider's API. An implementation only builds requests
+//! and parses responses. The executor does the I/O, so the protocol can be tested without a network.
 
 pub mod signature;
 pub mod stripe;
@@ -14,18 +14,18 @@ use crate::time::Time;
 use std::fmt::Debug;
 use std::time::Duration;
 
-/// An HTTP request to a provider. The key is added when it is sent.
+/// An HTTP request to a provider. The executor adds the API key when sending it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
     /// `GET` or `POST`.
     pub method: &'static str,
-    /// The path and query behind the provider's address.
+    /// The path and query, relative to the provider's base URL.
     pub path: String,
     /// Further headers.
     pub headers: Vec<(&'static str, String)>,
-    /// The body of a form; empty without one.
+    /// The form-encoded body, or empty if there is none.
     pub form: String,
-    /// It moves no money, so it can be repeated at once whatever became of the first attempt.
+    /// Whether the request moves no money, and so can be retried immediately even if its outcome is unknown.
     pub is_harmless: bool,
 }
 
@@ -36,7 +36,7 @@ pub struct Reply {
     pub status: u16,
     /// The time to wait before another attempt.
     pub retry_after: Option<Duration>,
-    /// Whether the same request may succeed, if the provider says so.
+    /// The provider's hint on whether a retry may succeed (`Stripe-Should-Retry`).
     pub should_retry: Option<bool>,
     /// The body.
     pub body: Vec<u8>,
@@ -45,21 +45,21 @@ pub struct Reply {
 /// A seller's account at the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConnectedAccount {
-    /// The provider's id.
+    /// The provider's id of the connected account.
     pub token: String,
-    /// The seller's account in the wallet, if this installation created it.
+    /// The seller's wallet account. Set only if this installation created the connected account.
     pub account: Option<String>,
-    /// How many of the seller's connected accounts it has replaced.
+    /// Zero for a seller's first connected account, and one more for each replacement.
     pub generation: u32,
     /// Its country, which never changes.
     pub country: Option<String>,
-    /// The seller has finished the provider's form.
+    /// Whether the seller has completed the provider's onboarding form.
     pub has_details: bool,
-    /// It can receive pay-outs.
+    /// Whether the account can receive pay-outs.
     pub can_receive: bool,
-    /// The provider sends its money on to the seller's bank.
+    /// Whether the provider forwards the account's balance to the seller's bank.
     pub reaches_bank: bool,
-    /// What the provider still needs from the seller, in its own words.
+    /// The provider's codes for the information that the seller must still supply.
     pub requirements: Vec<String>,
     /// Why the provider has disabled it.
     pub disabled_reason: Option<String>,
@@ -72,9 +72,9 @@ pub enum AccountAction<'a> {
     Create {
         /// The seller's account in the wallet.
         account: &'a str,
-        /// How many of the seller's connected accounts it replaces.
+        /// Zero for a seller's first connected account, and one more for each replacement.
         generation: u32,
-        /// The seller's country; the operator's without one.
+        /// The seller's country. Defaults to the operator's.
         country: Option<&'a str>,
         /// The seller's e-mail address.
         email: Option<&'a str>,
@@ -83,7 +83,7 @@ pub enum AccountAction<'a> {
     },
     /// Ask for the state of the connected account with this id.
     Ask(&'a str),
-    /// Make a link to the form where the seller enters identity and bank account.
+    /// Create a link to the onboarding form, where the seller enters identity and bank details.
     Link {
         /// The connected account.
         token: &'a str,
@@ -92,7 +92,7 @@ pub enum AccountAction<'a> {
         /// Where the seller goes if the link has expired.
         refresh_url: &'a str,
     },
-    /// Ask whether the provider pays the whole balance to the operator's bank by itself.
+    /// Ask whether the provider automatically sweeps the whole balance to the operator's bank.
     AskSchedule,
 }
 
@@ -103,7 +103,7 @@ pub enum AccountAnswer {
     Account(ConnectedAccount),
     /// A link, and when it expires.
     Link(String, Time),
-    /// Whether the provider pays the balance out by itself.
+    /// Whether the provider sweeps the balance to the operator's bank automatically.
     Schedule(bool),
     /// The connected account was deleted, or does not belong to this platform any more.
     Gone,
@@ -113,29 +113,29 @@ pub enum AccountAnswer {
     Unanswered(String),
 }
 
-/// What follows from a response.
+/// The result of interpreting a provider's response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer<I = Input> {
-    /// The answer to the action.
+    /// The action is complete, with this input for the state machine.
     Input(I),
     /// Another request is needed first.
     Next(Request),
 }
 
-/// An event that a provider reports by itself.
+/// A provider event, received by webhook or read from one of the provider's lists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Event {
-    /// The provider's id, which repetitions share.
+    /// The provider's event id, used to deduplicate redeliveries.
     pub id: String,
-    /// The checkout that it is about.
+    /// The id of the checkout that the event concerns.
     pub checkout: Option<String>,
-    /// What it means for the checkout.
+    /// The input for that checkout's state machine.
     pub input: Option<Input>,
-    /// What it says of something that has no checkout of its own.
+    /// The reported object, if the event is not routed by checkout id.
     pub report: Option<Report>,
 }
 
-/// What a provider reports without naming a checkout.
+/// An object in a provider event that is not routed by checkout id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
     /// A pay-out.
@@ -148,10 +148,10 @@ pub enum Report {
     Account(ConnectedAccount),
 }
 
-/// What a provider can list.
+/// The provider's lists that the service reads to catch up on missed events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Listing {
-    /// Hosted pages.
+    /// Checkout sessions.
     Pages,
     /// Pay-outs.
     PayOuts,
@@ -163,12 +163,13 @@ pub enum Listing {
     Transfers,
     /// Connected accounts.
     Accounts,
-    /// Events that change older objects, which the other lists leave out.
+    /// Events that change older objects. The other lists filter by creation time, so they miss these changes.
     Events,
 }
 
 impl Listing {
-    /// All of them, in the order in which they are read: what depends on payments comes after these.
+    /// All lists, in reading order. Checkout sessions come first, because refunds and disputes refer to their
+    /// payments.
     pub const ALL: [Self; 7] = [
         Self::Pages,
         Self::Refunds,
@@ -179,7 +180,7 @@ impl Listing {
         Self::Disputes,
     ];
 
-    /// Its name in the database and for people.
+    /// The list's name in the database and in messages.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -194,12 +195,12 @@ impl Listing {
     }
 }
 
-/// A part of what a provider has done since some time.
+/// One page of a provider's list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sweep {
-    /// Each page as an event, with its text.
+    /// Each listed object as an event, with the event's JSON.
     pub events: Vec<(Event, String)>,
-    /// Where the next part begins.
+    /// The cursor for the next page, or `None` on the last page.
     pub next: Option<String>,
 }
 
@@ -209,53 +210,54 @@ pub enum WebhookError {
     /// The signature is missing or wrong.
     #[error("the signature is missing or wrong: is it the secret of this address?")]
     Signature,
-    /// The signature is too old. Somebody may repeat an event.
+    /// The signature's timestamp is outside the tolerance, so the webhook may be a replay.
     #[error("the signature is older than 5 minutes: do the clocks agree?")]
     Age,
-    /// The body is no event.
+    /// The body is not a valid event.
     #[error("the body is not an event")]
     Malformed,
-    /// It is a test event and the key is a live one, or the reverse.
+    /// The event is from test mode and the API key from live mode, or vice versa.
     #[error("its livemode is not that of provider_key")]
     OtherMode,
 }
 
-/// A protocol of a payment provider.
+/// A payment provider's API, as request builders and response parsers.
 pub trait Provider: Send + Sync + Debug {
-    /// Why an amount cannot be paid there.
+    /// The reason why the provider cannot process this amount, if any.
     fn refusal(&self, amount: Amount, currency: Currency) -> Option<String>;
 
     /// The smallest total that a buyer can be charged, if the provider publishes one.
     fn minimum_charge(&self, currency: Currency) -> Option<Amount>;
 
-    /// The request for an action.
+    /// Builds the request for a checkout's action.
     fn request(&self, checkout: &Checkout, action: &Action) -> Request;
 
-    /// What a response to an action for this checkout means.
+    /// Interprets the response to a checkout's action.
     fn answer(&self, checkout: &str, action: &Action, response: &Reply) -> Answer;
 
-    /// Verifies and reads a webhook.
+    /// Verifies a webhook's signature and parses it.
     ///
     /// # Errors
-    /// It does not come from the provider, or is too old.
+    /// The webhook is not authentic, is too old, or is not a valid event for this API key.
     fn event(&self, signature: &str, body: &[u8], now: Time) -> Result<Event, WebhookError>;
 
-    /// Reads an event that was verified before.
+    /// Parses an event whose signature was verified earlier.
     ///
     /// # Errors
-    /// The body is no event.
+    /// The body is not a valid event for this API key.
     fn read_event(&self, body: &[u8]) -> Result<Event, WebhookError>;
 
-    /// The request for all of these since some time.
+    /// Builds the request for one page of the objects created since `since`, continuing from the cursor
+    /// `after`.
     fn sweep(&self, listing: Listing, since: Time, after: Option<&str>) -> Request;
 
-    /// Reads the answer to it. `None` if it is none.
+    /// Parses one page of a list. Returns `None` if the response is an error or malformed.
     fn read_sweep(&self, listing: Listing, response: &Reply) -> Option<Sweep>;
 
     /// The request for a step of a pay-out.
     fn pay_out_request(&self, pay_out: &PayOut, action: &pay_out::Action) -> Request;
 
-    /// What the response to it means.
+    /// Interprets the response to a pay-out's action.
     fn pay_out_answer(
         &self,
         pay_out: &PayOut,
@@ -266,12 +268,12 @@ pub trait Provider: Send + Sync + Debug {
     /// The request for the state of a dispute.
     fn dispute_request(&self, id: &str) -> Request;
 
-    /// What the response to it means.
+    /// Interprets the response to a request for a dispute's state.
     fn dispute_answer(&self, response: &Reply) -> dispute::Input;
 
     /// The request for an action about sellers' accounts.
     fn account_request(&self, action: AccountAction<'_>) -> Request;
 
-    /// What the response to it means.
+    /// Interprets the response to an [`AccountAction`].
     fn account_answer(&self, action: AccountAction<'_>, response: &Reply) -> AccountAnswer;
 }

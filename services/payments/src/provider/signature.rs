@@ -5,14 +5,14 @@ use crate::time::Time;
 use ring::hmac;
 use std::fmt::Write as _;
 
-/// Seconds that an event may be on its way.
+/// The maximum difference, in seconds, between a signature's timestamp and our clock.
 const TOLERANCE: i64 = 300;
 
 fn signed_text(seconds: i64, body: &[u8]) -> Vec<u8> {
     [seconds.to_string().as_bytes(), b".", body].concat()
 }
 
-/// The header for a body.
+/// Signs a webhook body and returns the signature header's value.
 #[must_use]
 pub fn sign(secret: &str, body: &[u8], now: Time) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
@@ -30,10 +30,10 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
     if text.len().is_multiple_of(2) { digits.collect() } else { None }
 }
 
-/// Checks a header. Any of the secrets may have signed, so that they can be exchanged one after the other.
+/// Verifies a signature header. Any of `secrets` is accepted, which allows secrets to be rotated.
 ///
 /// # Errors
-/// None of them has, or it was too long ago.
+/// No secret matches, or the timestamp is outside the tolerance.
 pub fn verify(secrets: &[String], header: &str, body: &[u8], now: Time) -> Result<(), WebhookError> {
     let fields = || header.split(',').filter_map(|field| field.trim().split_once('='));
     let seconds = fields().find(|(name, _)| *name == "t").and_then(|(_, value)| value.parse::<i64>().ok());

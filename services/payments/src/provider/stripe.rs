@@ -23,13 +23,14 @@ use crate::time::Time;
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
 
-/// The version of the protocol that these requests and answers are written for: the first with `adaptive_pricing`.
+/// The Stripe API version that this module targets. It is the first with `adaptive_pricing`.
 const VERSION: &str = "2024-11-20.acacia";
-/// The clocks of both sides may differ by so much when objects are listed by their time.
+/// The clock skew, in seconds, tolerated between us and Stripe when listing objects by creation time.
 const CLOCK_DIFFERENCE: i64 = 300;
-/// The name of the metadata that says which installation made an object.
+/// The metadata key that identifies which installation created an object.
 const MARK: &str = "lockstep_installation";
-/// Events that move money of an object that was created earlier.
+/// Event types that move money on an existing object. Listing objects by creation time would miss these
+/// changes.
 const LATE_EVENTS: [&str; 10] = [
     "checkout.session.completed",
     "checkout.session.async_payment_succeeded",
@@ -43,14 +44,15 @@ const LATE_EVENTS: [&str; 10] = [
     "charge.dispute.closed",
 ];
 
-/// The protocol, for one installation of the service.
+/// The Stripe implementation of [`Provider`], for one installation of the service.
 #[derive(Clone)]
 pub struct Stripe {
     webhook_secrets: Vec<String>,
-    /// Distinguishes this installation's objects and idempotency keys from those of other programs with the same account.
+    /// Distinguishes this installation's objects and idempotency keys from those of other programs with the
+    /// same account.
     mark: String,
     links: Links,
-    /// Whether the key is a live one, if its prefix says so.
+    /// Whether the API key is for live mode or test mode. `None` if its prefix is not recognized.
     is_live: Option<bool>,
 }
 
@@ -72,7 +74,7 @@ fn time(value: &Value, name: &str) -> Option<Time> {
     Some(Time(value.get(name)?.as_i64()?.saturating_mul(1000)))
 }
 
-/// An id, or the id of the object in its place.
+/// Reads the id from an expandable field, which holds either an id or the whole object.
 fn id_of(value: &Value, name: &str) -> Option<String> {
     let field = value.get(name)?;
     field.as_str().or_else(|| text(field, "id")).map(str::to_owned)
@@ -83,7 +85,7 @@ fn success(response: &Reply) -> Option<Value> {
     serde_json::from_slice(&response.body).ok().filter(|_| (200..300).contains(&response.status))
 }
 
-/// The id after which a list continues.
+/// The cursor for a list's next page, or `None` on the last page.
 fn next_page(list: &Value) -> Option<&str> {
     text(list.get("data")?.as_array()?.last()?, "id").filter(|_| list["has_more"] == true)
 }
@@ -97,24 +99,24 @@ pub(crate) fn get(path: String) -> Request {
     Request { method: "GET", path, headers, form: String::new(), is_harmless: true }
 }
 
-/// A request that moves no money.
+/// Builds a POST request that moves no money and is therefore safe to retry.
 fn post(path: String, form: String) -> Request {
     Request { method: "POST", form, ..get(path) }
 }
 
-/// A page of a list, newest first.
+/// Builds the request for one page of a list, newest first.
 fn list(address: &str, filter: &[(&str, &str)], after: Option<&str>) -> Request {
     let paging = [("limit", "100")].into_iter().chain(after.map(|after| ("starting_after", after)));
     get(format!("{address}?{}", encode(filter.iter().copied().chain(paging))))
 }
 
-/// The value of `created[gte]` that includes everything since a time of our clock.
+/// The `created[gte]` filter that covers everything since local time `since`, allowing for clock skew.
 fn created_since(since: Time) -> String {
     (since.seconds() - CLOCK_DIFFERENCE).to_string()
 }
 
 impl Stripe {
-    /// The protocol; webhooks may be signed with any of these secrets.
+    /// Creates the provider. Webhooks may be signed with any of `webhook_secrets`.
     #[must_use]
     pub fn new(key: &str, webhook_secrets: Vec<String>, mark: String, links: Links) -> Self {
         let is_live = match key.splitn(3, '_').collect::<Vec<_>>()[..] {
@@ -125,7 +127,8 @@ impl Stripe {
         Self { webhook_secrets, mark, links, is_live }
     }
 
-    /// A request that creates an object with this installation's mark, once for each key.
+    /// Builds a request that creates an object tagged with this installation's mark. The request is
+    /// idempotent on `key`.
     fn create(&self, path: String, key: &str, form: &str) -> Request {
         let mark = encode([(&*format!("metadata[{MARK}]"), self.mark.as_str())]);
         let mut request = Request { is_harmless: false, ..post(path, format!("{form}&{mark}")) };
@@ -133,7 +136,8 @@ impl Stripe {
         request
     }
 
-    /// Whether an object has this installation's mark. `None` if it has no mark, like those of schema 4 or older.
+    /// Whether an object has this installation's mark. `None` if it has no mark, like those of schema 4 or
+    /// older.
     fn is_marked(&self, value: &Value) -> Option<bool> {
         metadata(value, MARK).map(|mark| mark == self.mark)
     }
@@ -144,7 +148,7 @@ impl Stripe {
         if kind.starts_with("account.") {
             read.report = accounts::report(self, object).map(Report::Account);
         } else if text(event, "account").is_some() {
-            // What happens inside a connected account is not the platform's money.
+            // Ignore activity inside a connected account: it does not involve the platform's money.
         } else if kind.starts_with("refund.") || kind.starts_with("charge.refund.") {
             read.report = refunds::report(object).map(Report::Refund);
         } else if kind.starts_with("payout.") || kind.starts_with("transfer.") {
@@ -167,7 +171,7 @@ impl Stripe {
     }
 }
 
-/// The address of a list, and the type that its objects get as events.
+/// A list's endpoint, and the event type given to its objects when they are wrapped as events.
 fn describe(listing: Listing) -> (&'static str, &'static str) {
     match listing {
         Listing::Pages => (sessions::ADDRESS, "checkout.session.listed"),
@@ -180,7 +184,8 @@ fn describe(listing: Listing) -> (&'static str, &'static str) {
     }
 }
 
-/// An object of a list as an event. The same state has the same id.
+/// Wraps a listed object in a synthetic event. The event id is derived from the object's state, so an
+/// unchanged object is deduplicated.
 fn listed_event(kind: &str, item: &Value) -> Value {
     let [token, status, paid] =
         ["id", "status", "payment_status"].map(|name| text(item, name).unwrap_or("none"));
@@ -248,7 +253,7 @@ impl Provider for Stripe {
         if self.is_live.zip(event["livemode"].as_bool()).is_some_and(|(key, event)| key != event) {
             return Err(WebhookError::OtherMode);
         }
-        // Emulators of Stripe leave the id out: then the same body is the same event.
+        // Stripe emulators omit the event id. In that case, deduplicate by a hash of the body.
         let by_content = || uuid_of(&["event", &String::from_utf8_lossy(body)]);
         let id = text(&event, "id").map_or_else(by_content, str::to_owned);
         self.event_of(&event, id).ok_or(WebhookError::Malformed)

@@ -1,29 +1,29 @@
-//! Where webhooks go. An address is configured by operators; it must be encrypted, and may lead to this host only if the
-//! configuration says so.
+//! The shops' webhook endpoints, as configured by operators. An endpoint must use HTTPS and must not be on
+//! this host, unless it is configured as `loopback`.
 
 use serde::Deserialize;
 
-/// Addresses of all shops together.
+/// The maximum number of webhook endpoints across all shops.
 pub const MOST_ADDRESSES: usize = 100;
 
-/// An address of a shop.
+/// A shop's webhook endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ShopAddress {
     /// The shop: a name in `[callers]`. It receives the events of its own payments.
     pub caller: String,
-    /// The address.
+    /// The endpoint's URL.
     pub url: String,
-    /// Whether it may be on this host, and without encryption.
+    /// Whether the URL may point to this host, in which case it may also use plain HTTP.
     #[serde(default)]
     pub loopback: bool,
 }
 
 impl ShopAddress {
-    /// Checks the address, without asking anything of the network.
+    /// Validates the URL without any network access.
     ///
     /// # Errors
-    /// Why webhooks do not go there.
+    /// The URL is not allowed as a webhook endpoint. The message says why.
     pub fn check(&self) -> Result<(), String> {
         http_common::webhooks::check_url(&self.url, self.loopback)
     }

@@ -1,5 +1,5 @@
-//! Sends events to shops until they are taken. Each address has its own queue, so that a shop that does not answer delays
-//! no other.
+//! Delivers events to shops, with retries. Each endpoint has its own queue, so an unresponsive shop does not
+//! delay the others.
 
 use super::addresses::ShopAddress;
 use super::events::{self, DueDelivery, Outcome};
@@ -13,19 +13,21 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 const HOUR: u64 = 3600;
-/// Seconds between attempts: 76 hours in all, as Standard Webhooks recommends, so that a shop can be down for a weekend.
+/// Seconds between attempts: 76 hours in all, as Standard Webhooks recommends, so that a shop can be down for
+/// a weekend.
 const RETRIES: [u64; 13] =
     [5, 30, 120, 600, 1800, HOUR, 2 * HOUR, 4 * HOUR, 8 * HOUR, 12 * HOUR, 12 * HOUR, 12 * HOUR, 24 * HOUR];
-/// Requests to one address at once.
+/// The maximum number of concurrent requests per endpoint.
 const CONCURRENCY: usize = 8;
-/// Longer than a request takes, so that another process sends only what was given up.
+/// The lease on a delivery. It outlasts any request, so another process takes over only abandoned deliveries.
 const LEASE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(500);
-/// The longest text of an answer that is kept.
+/// A shop's response body is truncated to this many characters for storage.
 const KEPT_TEXT: usize = 200;
 const GONE: u16 = 410;
 
-/// What an answer means, and its text for people. `attempts` counts this one too.
+/// Decides a delivery's outcome from the shop's response, and formats the response for staff. `attempts`
+/// includes this attempt.
 fn outcome_of(answer: &Result<Response, String>, event: &str, attempts: u32, now: Time) -> (Outcome, String) {
     let text = match answer {
         Ok(response) => {
@@ -36,20 +38,20 @@ fn outcome_of(answer: &Result<Response, String>, event: &str, attempts: u32, now
     };
     let wait = match answer {
         Ok(response) if (200..300).contains(&response.status) => return (Outcome::Taken, text),
-        // The shop does not want any more of them.
+        // 410 Gone means that the shop wants no retries.
         Ok(response) if response.status == GONE => return (Outcome::Stopped, text),
         Ok(response) => response.retry_after.unwrap_or_default(),
         Err(_) => Duration::ZERO,
     };
     let delay = usize::try_from(attempts).ok().and_then(|attempts| RETRIES.get(attempts.checked_sub(1)?));
     let Some(seconds) = delay else { return (Outcome::Stopped, text) };
-    // Up to a quarter longer, so that events of one outage do not all come back at once.
+    // Add up to 25% jitter, so that the events from one outage are not all retried together.
     let spread = event.bytes().fold(0_u64, |sum, byte| (sum * 31 + u64::from(byte)) % 250);
     let delay = Duration::from_millis(seconds * (1000 + spread));
     (Outcome::Later(now.after(delay.max(wait.min(Duration::from_secs(24 * 3600))))), text)
 }
 
-/// Plans and sends for as long as the process runs.
+/// Starts a delivery task per endpoint, and fans out new events for the life of the process.
 pub async fn run(app: Arc<App>, addresses: Vec<(ShopAddress, Signer)>) {
     let names: Vec<(String, String)> =
         addresses.iter().map(|(address, _)| (address.caller.clone(), address.url.clone())).collect();
@@ -70,7 +72,7 @@ pub async fn run(app: Arc<App>, addresses: Vec<(ShopAddress, Signer)>) {
     }
 }
 
-/// Serves one address.
+/// The delivery loop for one endpoint.
 async fn serve(app: Arc<App>, url: String, signer: Arc<Signer>) {
     let places = Arc::new(Semaphore::new(CONCURRENCY));
     loop {
@@ -121,7 +123,7 @@ mod tests {
         assert_eq!(outcome_of(&answer(204), "msg_1", 1, now).0, Outcome::Taken);
         assert_eq!(outcome_of(&answer(410), "msg_1", 1, now), (Outcome::Stopped, "410 text".to_owned()));
         for (attempts, seconds) in (1_u32..).zip(RETRIES) {
-            // A redirect is no acceptance either.
+            // A redirect also counts as a failure.
             for failed in [answer(302), answer(400), answer(500), Err("timeout".to_owned())] {
                 let Outcome::Later(at) = outcome_of(&failed, "msg_1", attempts, now).0 else {
                     panic!("attempt {attempts} was the last one")

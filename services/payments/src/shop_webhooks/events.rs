@@ -1,4 +1,4 @@
-//! What a shop is told, and to which of its addresses it is still to be sent.
+//! The outbox for shop webhooks: the events, and their delivery state per endpoint.
 
 use crate::api::responses;
 use crate::database::values::name_of;
@@ -13,13 +13,13 @@ use crate::time::Time;
 use serde_json::json;
 use std::time::Duration;
 
-/// Events that are sorted to their addresses at once.
+/// The number of new events fanned out to endpoints per transaction.
 const BATCH: u32 = 500;
 
-/// Stores events for the payment orders and refunds that have ended with this change.
+/// Queues an event for each order and refund that reached an outcome between `before` and `after`.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn publish(
     connection: &mut Connection,
     before: &Checkout,
@@ -44,7 +44,7 @@ pub fn publish(
             RefundState::Refused => "refund.refused",
             RefundState::Requested | RefundState::Pending => continue,
         };
-        // What no seller had is no matter of the shop's refunds.
+        // A refund of money that no seller received belongs to no order, so the shop is not notified.
         let Some(order) = &refund.order else { continue };
         if former.map(|former| former.state) != Some(refund.state) {
             let cause = format!("{}/{}", refund.name, refund.failed_attempts);
@@ -54,10 +54,10 @@ pub fn publish(
     Ok(())
 }
 
-/// Stores an event for a pay-out that has ended with this change.
+/// Queues events if a pay-out, or one of its reversals, reached an outcome between `before` and `after`.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn publish_pay_out(
     connection: &mut Connection,
     before: &PayOut,
@@ -96,10 +96,10 @@ pub fn publish_pay_out(
     insert(connection, (&subject, caller), kind, &[&subject], &responses::PayOut::new(after), now)
 }
 
-/// Stores an event for the caller who onboarded a seller, when the provider reports a change of its connected account.
+/// Queues an `account.updated` event for the caller that onboarded the connected account's seller.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn publish_account(
     connection: &mut Connection,
     connected: &ConnectedAccount,
@@ -113,10 +113,10 @@ pub fn publish_account(
     insert(connection, (&format!("account/{account}"), caller), "account.updated", &[cause], &data, now)
 }
 
-/// Stores an event for a dispute whose state has changed, once it is known whose payment it is about.
+/// Queues an event when a dispute is first matched to its checkout, and on each later status change.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn publish_dispute(
     connection: &mut Connection,
     before: &Dispute,
@@ -144,8 +144,8 @@ fn add(
     insert(connection, (&checkout.id, None), kind, &[&checkout.id, order, cause], &data, now)
 }
 
-/// Adds an event. `subject` is the story that it belongs to, and its shop unless that is the caller of the checkout; an
-/// event of this kind with the same `cause` is the same.
+/// Queues an event, deduplicated by `kind` and `cause`. `subject` is the key of the history that it belongs
+/// to. `caller` is the recipient, and defaults to the checkout's caller.
 fn insert(
     connection: &mut Connection,
     (subject, caller): (&str, Option<String>),
@@ -172,10 +172,10 @@ fn insert(
     Ok(())
 }
 
-/// Notes whose payment a checkout is.
+/// Records the caller that owns a checkout and receives its webhooks.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn assign(connection: &mut Connection, checkout: &str, caller: &str) -> Result<(), DatabaseError> {
     connection.execute(
         "UPDATE payment_event SET caller = $2 WHERE checkout_id = $1",
@@ -184,10 +184,11 @@ pub fn assign(connection: &mut Connection, checkout: &str, caller: &str) -> Resu
     Ok(())
 }
 
-/// Plans the deliveries of new events: one for each address, given as the shop and the URL.
+/// Fans new events out into one delivery per endpoint of their shop. `addresses` holds (shop, URL) pairs.
+/// Returns the number of events processed.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn plan_deliveries(
     connection: &mut Connection,
     addresses: &[(String, String)],
@@ -220,16 +221,17 @@ pub fn plan_deliveries(
 pub struct DueDelivery {
     /// The event's id.
     pub event: String,
-    /// Its content.
+    /// The webhook's JSON body.
     pub content: String,
     /// Attempts before this one.
     pub attempts: u32,
 }
 
-/// Takes deliveries to an address that are due. Another process takes them over after the lease.
+/// Leases up to `most` due deliveries for `url` by postponing their due time. Another process can take them
+/// over once the lease expires.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn claim(
     connection: &mut Connection,
     url: &str,
@@ -254,21 +256,21 @@ pub fn claim(
     Ok(due)
 }
 
-/// How an attempt ended.
+/// The outcome of a delivery attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The shop has taken the event.
+    /// The shop accepted the event.
     Taken,
-    /// It is sent again at this time.
+    /// The delivery is retried at this time.
     Later(Time),
-    /// It is not sent again by itself.
+    /// The delivery is dead-lettered, and only staff can resend it.
     Stopped,
 }
 
-/// Stores the outcome of an attempt.
+/// Stores the outcome of a delivery attempt.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn finish(
     connection: &mut Connection,
     event: &str,
@@ -290,37 +292,38 @@ pub fn finish(
     Ok(())
 }
 
-/// A delivery for people.
+/// A webhook delivery, as shown on the staff pages.
 #[derive(Clone, Debug)]
 pub struct Delivery {
     /// The event's id.
     pub event: String,
-    /// Its kind.
+    /// The event type, such as `refund.done`.
     pub kind: String,
-    /// The checkout that it is about, or the story of a pay-out.
+    /// The event's checkout id, or a history key such as `pay-out/ID`.
     pub checkout: String,
     /// The shop.
     pub caller: String,
-    /// The address.
+    /// The shop's endpoint.
     pub url: String,
-    /// When it happened.
+    /// When the event occurred.
     pub created_at: Time,
     /// Attempts so far.
     pub attempts: u32,
-    /// When it is sent again.
+    /// When the next attempt is due.
     pub due: Option<Time>,
-    /// The last answer.
+    /// The shop's last response.
     pub answer: String,
-    /// When the shop took it.
+    /// When the shop accepted the event.
     pub delivered_at: Option<Time>,
-    /// Why it is not sent again by itself.
+    /// Why the delivery is dead-lettered, if it is.
     pub stopped: Option<String>,
 }
 
-/// The deliveries of a checkout, or without one the newest that the shop has not taken after an attempt.
+/// Lists a checkout's deliveries. With `None`, lists the newest deliveries that were attempted but not
+/// accepted.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn deliveries(
     connection: &mut Connection,
     checkout: Option<&str>,
@@ -353,11 +356,11 @@ pub fn deliveries(
     rows.iter().map(delivery).collect()
 }
 
-/// Sends an event once more, also if it was delivered. `None` if there is no such delivery, else the story that it
-/// belongs to.
+/// Schedules an event for redelivery, even if it was already delivered. Returns the event's history key, or
+/// `None` if there is no such delivery.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn resend(
     connection: &mut Connection,
     event: &str,
@@ -374,10 +377,10 @@ pub fn resend(
     connection.value("SELECT checkout_id FROM shop_event WHERE event_id = $1", &[event.into()])
 }
 
-/// Numbers for alerts: deliveries that are stopped, and since when the oldest of the others is due.
+/// For metrics: the number of dead-lettered deliveries, and the earliest due time among those now due.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn backlog(connection: &mut Connection, now: Time) -> Result<(i64, Option<Time>), DatabaseError> {
     let stopped = connection.count("SELECT COUNT(*) FROM shop_delivery WHERE stopped IS NOT NULL", &[])?;
     let oldest =
@@ -385,10 +388,10 @@ pub fn backlog(connection: &mut Connection, now: Time) -> Result<(i64, Option<Ti
     Ok((stopped, oldest))
 }
 
-/// Forgets events that are older than this, unless they are still to be delivered.
+/// Deletes events older than `age`, unless they are still undelivered.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn forget(connection: &mut Connection, now: Time, age: Duration) -> Result<(), DatabaseError> {
     let before = now.before(age);
     connection.execute(

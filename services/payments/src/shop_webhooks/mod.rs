@@ -1,9 +1,10 @@
-//! Webhooks to shops, as Standard Webhooks describes them: an event for each payment order and each refund that has ended.
+//! Webhooks to shops, following the Standard Webhooks specification. They report the outcomes of orders,
+//! refunds and pay-outs, and changes to disputes and connected accounts.
 //!
-//! - `events`: what a change of a checkout means for its shop; stored in the same transaction
-//! - `delivery`: sends each event to the addresses of its shop until it is taken
+//! - `events`: a transactional outbox, which stores each event together with the change that caused it
+//! - `delivery`: sends each event to its shop's endpoints, with retries
 //!
-//! An event never changes, and its id stays the same however often it is sent: shops recognise a repetition by it.
+//! An event's body and id are the same in every attempt, so shops can deduplicate by id.
 
 pub mod addresses;
 pub mod delivery;

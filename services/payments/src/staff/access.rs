@@ -1,7 +1,8 @@
-//! Who of the staff may do what, and how they log in.
+//! Staff roles and authentication.
 //!
-//! A session is a signed cookie. Its key is the hash of the member's password, so a new password ends the member's
-//! sessions, and any instance of the service accepts them, also after a restart.
+//! A session is a signed cookie, with no state on the server. The signing key is the member's password hash.
+//! Every instance therefore accepts the session, even after a restart, and changing the password invalidates
+//! it.
 
 use crate::time::Time;
 use argon2::password_hash::rand_core::{OsRng, RngCore};
@@ -15,7 +16,7 @@ use std::time::Duration;
 
 /// How long a member of staff stays logged in: a working day.
 pub const SESSION: Duration = Duration::from_secs(10 * 3600);
-/// The most memory and passes of one check.
+/// Upper bounds on the Argon2 memory and time cost of a configured password hash.
 const MAX_MEMORY_KIB: u32 = 256 << 10;
 const MAX_PASSES: u32 = 16;
 const LONGEST_NAME: usize = 32;
@@ -33,7 +34,7 @@ pub enum Role {
 }
 
 impl Role {
-    /// Its name in the file of secrets.
+    /// The role's name in the secrets file.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -44,14 +45,14 @@ impl Role {
     }
 }
 
-/// A member of the staff, as the file of secrets has it.
+/// A staff member's entry in the secrets file.
 #[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StaffEntry {
     role: Role,
     /// The argon2id hash of the password.
     password: String,
-    /// The accounts whose payments the member sees; all of them without any.
+    /// The sellers whose payments the member may see. Empty means all.
     #[serde(default)]
     sellers: Vec<String>,
 }
@@ -63,13 +64,13 @@ pub struct Member {
     pub name: String,
     /// The role.
     pub role: Role,
-    /// The accounts whose payments the member sees; all of them without any.
+    /// The sellers whose payments the member may see. Empty means all.
     pub sellers: Vec<String>,
     hash: PasswordHashString,
 }
 
 impl Member {
-    /// Whether the member sees what this seller gets.
+    /// Whether the member may see this seller's payments.
     #[must_use]
     pub fn sees(&self, seller: &str) -> bool {
         self.sellers.is_empty() || self.sellers.iter().any(|own| own == seller)
@@ -84,14 +85,14 @@ impl Member {
         })
     }
 
-    /// The value of the cookie.
+    /// Creates the signed cookie value for a session that starts at `now`.
     #[must_use]
     pub fn cookie(&self, now: Time) -> String {
         let until = now.after(SESSION).seconds();
         format!("{}/{until}/{}", self.name, self.sign("session", until))
     }
 
-    /// What each form of this session contains, so that other sites cannot send it.
+    /// The CSRF token for this member's session that expires at `until`.
     #[must_use]
     pub fn form_token(&self, until: i64) -> String {
         self.sign("form", until)
@@ -130,7 +131,8 @@ impl Staff {
         Ok(Self(members))
     }
 
-    /// Checks a password. An unknown name takes as long as a known one.
+    /// Verifies a password. An unknown name is checked against another member's hash, so that timing does not
+    /// reveal which names exist.
     #[must_use]
     pub fn verify(&self, name: &str, password: &str) -> Option<&Member> {
         let found = self.0.get(name);
@@ -140,7 +142,7 @@ impl Staff {
         found.filter(|_| fits)
     }
 
-    /// The member of a session, and when it ends.
+    /// Verifies a session cookie. Returns the member and the session's expiry in Unix seconds.
     #[must_use]
     pub fn session(&self, cookie: &str, now: Time) -> Option<(&Member, i64)> {
         let mut parts = cookie.splitn(3, '/');
@@ -151,7 +153,7 @@ impl Staff {
     }
 }
 
-/// Compares secrets in a time that does not depend on where they differ.
+/// Compares two secrets in constant time, apart from their lengths.
 #[must_use]
 pub fn is_equal(left: &str, right: &str) -> bool {
     left.len() == right.len() && left.bytes().zip(right.bytes()).fold(0, |all, (a, b)| all | (a ^ b)) == 0
@@ -173,10 +175,10 @@ pub fn random_password() -> String {
     format!("{:032x}", u128::from_be_bytes(bits))
 }
 
-/// The line of the file of secrets for a member.
+/// Hashes a password and formats the member's entry for the secrets file.
 ///
 /// # Errors
-/// The password is too short or cannot be hashed.
+/// The name or the password's length is invalid, or hashing failed.
 pub fn line(name: &str, role: Role, password: &str) -> Result<String, String> {
     if !(12..=128).contains(&password.len()) {
         return Err("a password has 12 to 128 bytes".to_owned());
@@ -189,26 +191,27 @@ pub fn line(name: &str, role: Role, password: &str) -> Result<String, String> {
     Staff::new(&entries).map(|_| line)
 }
 
-/// Limits how often passwords are tried: for each name and each host a number of failures at once, then one at a time.
+/// Rate-limits login attempts with a leaky bucket per name and per host: a burst of failures is allowed, and
+/// then one attempt per interval.
 #[derive(Debug, Default)]
 pub struct LoginThrottle(BTreeMap<String, (Time, u32)>);
 
 impl LoginThrottle {
-    /// Failures that are forgiven at once.
+    /// The number of failures allowed before throttling starts.
     const BURST: u32 = 10;
-    /// The time after which one more is forgiven.
+    /// One failure expires per interval.
     const INTERVAL: Duration = Duration::from_secs(10);
-    /// Names and hosts that are remembered.
+    /// The maximum number of names and hosts tracked.
     const MOST: usize = 10_000;
 
-    /// How long a further attempt must wait.
+    /// How long to wait before the next attempt, or `None` if it is allowed now.
     #[must_use]
     pub fn wait(&self, key: &str, now: Time) -> Option<Duration> {
         let (_, failures) = self.present(key, now)?;
         (failures >= Self::BURST).then_some(Self::INTERVAL)
     }
 
-    /// The failures that are not forgiven yet.
+    /// The start of the current interval and the number of unexpired failures for `key`, if any remain.
     fn present(&self, key: &str, now: Time) -> Option<(Time, u32)> {
         let (since, failures) = *self.0.get(key)?;
         let forgiven =
@@ -216,7 +219,8 @@ impl LoginThrottle {
         (failures > forgiven).then(|| (since.after(Self::INTERVAL * forgiven), failures - forgiven))
     }
 
-    /// Counts an attempt before its password is checked, so that many at once do not pass together.
+    /// Counts an attempt as a failure before its password is checked, so that concurrent attempts cannot
+    /// bypass the limit.
     pub fn attempt(&mut self, key: &str, now: Time) {
         let (since, failures) = self.present(key, now).unwrap_or((now, 0));
         self.0.insert(key.to_owned(), (since, failures + 1));
@@ -232,14 +236,14 @@ impl LoginThrottle {
         }
     }
 
-    /// Takes one attempt back: it was no failure.
+    /// Uncounts one attempt, because it succeeded.
     pub fn undo(&mut self, key: &str) {
         if let Some((_, failures)) = self.0.get_mut(key) {
             *failures = failures.saturating_sub(1);
         }
     }
 
-    /// Forgets the failures of a member who has logged in.
+    /// Clears a member's failures after a successful login.
     pub fn succeeded(&mut self, key: &str) {
         self.0.remove(key);
     }

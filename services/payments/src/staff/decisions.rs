@@ -23,7 +23,7 @@ fn form(visitor: &Visitor, action: &str, fields: &str, button: &str) -> String {
     )
 }
 
-/// Stores the decision in a form of finance, and returns to a page.
+/// Authorizes a finance form, stores its decision through `work`, and redirects to `next`.
 async fn decide(
     (pages, visitor, body): (&Pages, &Visitor, &[u8]),
     next: &str,

@@ -1,4 +1,4 @@
-//! HTML by hand. Text goes into a page through [`text`] only, which escapes it.
+//! HTML helpers, without a template engine. All untrusted text must pass through [`text`], which escapes it.
 
 use super::access::{Member, Role};
 use crate::money::{Amount, Currency};
@@ -9,7 +9,7 @@ use axum::http::{HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
 use std::fmt::{self, Display};
 
-/// No scripts, nothing of other sites, and no frames around a page.
+/// Security headers that forbid scripts, third-party resources and framing.
 const SECURITY: [(HeaderName, &str); 4] = [
     (
         CONTENT_SECURITY_POLICY,
@@ -20,7 +20,7 @@ const SECURITY: [(HeaderName, &str); 4] = [
     (CACHE_CONTROL, "no-store"),
 ];
 
-/// The pages in the navigation: path, name, and the least role.
+/// The navigation entries: path, label and minimum role.
 const PAGES: [(&str, &str, Role); 12] = [
     ("/", "Payments", Role::Support),
     ("/refunds", "Refunds", Role::Support),
@@ -36,14 +36,14 @@ const PAGES: [(&str, &str, Role); 12] = [
     ("/acceptance", "Acceptance", Role::Support),
 ];
 
-/// How an amount starts. Columns of amounts are aligned to the right.
+/// The opening tag of a rendered amount. `table` looks for it to right-align amount columns.
 const AMOUNT: &str = "<span class=\"number amount\">";
 
-/// Text that stays text, between tags and in attributes with quotes.
+/// Displays a value HTML-escaped, which is safe between tags and in quoted attributes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Text<T>(T);
 
-/// Escapes something for a page.
+/// Wraps a value so that it is HTML-escaped when formatted.
 pub(super) fn text<T: Display>(value: T) -> Text<T> {
     Text(value)
 }
@@ -60,7 +60,7 @@ impl<T: Display> Display for Text<T> {
                         '>' => self.0.write_str("&gt;")?,
                         '"' => self.0.write_str("&quot;")?,
                         '\'' => self.0.write_str("&#39;")?,
-                        // They could turn the text around them.
+                        // Bidirectional control characters could reorder the surrounding text.
                         '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => self.0.write_str("\u{fffd}")?,
                         other => fmt::Write::write_char(self.0, other)?,
                     }
@@ -77,7 +77,7 @@ pub(super) fn page(title: &str, member: Option<&Member>, here: &str, form: &str,
     page_with(StatusCode::OK, title, member, here, form, content)
 }
 
-/// The same with another status.
+/// Renders a full page, including the navigation, with the given HTTP status.
 pub(super) fn page_with(
     status: StatusCode,
     title: &str,
@@ -106,13 +106,14 @@ pub(super) fn page_with(
     (status, SECURITY, [(CONTENT_TYPE, "text/html; charset=utf-8")], html).into_response()
 }
 
-/// Members who see certain sellers only have no pages about all of them.
+/// Whether `member` may open `path`. Members restricted to certain sellers cannot open pages that cover all
+/// sellers.
 pub(super) fn may_open(member: &Member, path: &str) -> bool {
     member.sellers.is_empty()
         || matches!(path, "/" | "/refunds" | "/disputes" | "/pay-outs" | "/statement" | "/stopped")
 }
 
-/// A file for a spreadsheet.
+/// Builds a CSV download response.
 pub(super) fn file(name: &str, content: impl Into<axum::body::Body>) -> Response {
     let disposition = format!("attachment; filename=\"{name}\"");
     let headers = [
@@ -122,7 +123,8 @@ pub(super) fn file(name: &str, content: impl Into<axum::body::Body>) -> Response
     (SECURITY, headers, content.into()).into_response()
 }
 
-/// A table whose cells are HTML. On a phone each row is a block, with the names of the columns in it.
+/// Renders a table from cells that are already HTML. On narrow screens each row becomes a block, labelled
+/// with the column names.
 pub(super) fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
     let heading = |(column, name): (usize, &&str)| {
         let is_amount = rows.iter().any(|row| row.get(column).is_some_and(|cell| cell.starts_with(AMOUNT)));
@@ -154,7 +156,7 @@ pub(super) fn alert(message: impl Display) -> String {
     format!("<p class=\"note bad\" role=alert>{}</p>", text(message))
 }
 
-/// Names with values, which are HTML. Those without a value are left out.
+/// Renders a definition list from labels and HTML values, skipping labels without a value.
 pub(super) fn facts(facts: &[(&str, Option<String>)]) -> String {
     let fact = |(name, value): &(&str, Option<String>)| {
         Some(format!("<dt>{}</dt><dd>{}</dd>", text(name), value.as_ref()?))
@@ -162,7 +164,7 @@ pub(super) fn facts(facts: &[(&str, Option<String>)]) -> String {
     format!("<dl>{}</dl>", facts.iter().filter_map(fact).collect::<String>())
 }
 
-/// The style of all pages. Its colours have a contrast of 4.5 or more in both schemes.
+/// Serves the stylesheet. Its colours have a contrast ratio of at least 4.5 in both light and dark mode.
 pub(super) async fn style() -> Response {
     ([(CONTENT_TYPE, "text/css; charset=utf-8"), (CACHE_CONTROL, "max-age=3600")], STYLE).into_response()
 }

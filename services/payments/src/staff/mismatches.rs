@@ -40,13 +40,13 @@ fn sentence(message: &str) -> String {
     characters.next().into_iter().flat_map(char::to_uppercase).chain(characters).chain(['.']).collect()
 }
 
-/// The time and the id after which a list continues.
+/// Parses the pagination cursor: the time and id of the previous page's last row.
 fn cursor(query: &Form) -> Option<(Time, String)> {
     let (at, id) = field(query, "after").split_once('_')?;
     Some((Time::parse(at)?, id.to_owned()))
 }
 
-/// The link to the rest of a list whose page has `count` rows and ends with this one.
+/// Renders a link to the page after the row `last`, if the current page is full.
 fn more(path: &str, count: usize, last: Option<(Time, &str)>) -> String {
     let link =
         |(at, id)| format!("<p><a href=\"{path}?after={}\">More</a></p>", encode(&format!("{at}_{id}")));
@@ -72,7 +72,7 @@ fn article(mismatch: &StoredMismatch, suggested: &Draft, hidden: &str) -> String
     } else {
         format!(" in {}", text(&mismatch.statement))
     };
-    // What the service raises itself has the remedy in its explanation.
+    // Mismatches that the service raises itself already include the remedy in their explanation.
     let advice = Some(words::advice(mismatch.class.name())).filter(|_| mismatch.statement != OWN_STATEMENT);
     let facts = facts(&[
         ("What is wrong", Some(text(sentence(&mismatch.explanation)).to_string())),
@@ -105,7 +105,7 @@ fn article(mismatch: &StoredMismatch, suggested: &Draft, hidden: &str) -> String
     )
 }
 
-/// What became of the booking that the visitor has just made.
+/// Renders the outcome of the booking that the visitor just made.
 fn outcome(booking: Option<&Booking>) -> String {
     let Some(booking) = booking else { return String::new() };
     let (class, role) = match booking.status {
@@ -172,7 +172,7 @@ pub(super) async fn file(State(pages): State<Pages>, visitor: Visitor) -> Result
     pages.stream("mismatches.csv", exports::mismatches()).await
 }
 
-/// The form of a decision, the id that it is about, and who has made it why.
+/// Authorizes and parses a finance form. Returns the form, its target's id, and the author with their reason.
 fn decision(visitor: &Visitor, body: &[u8]) -> Result<(Form, String, Author), Failure> {
     visitor.require(Role::Finance, "/mismatches")?;
     let form = visitor.form(body)?;

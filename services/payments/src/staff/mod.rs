@@ -1,20 +1,21 @@
-//! Pages for the people who look after payments, at an address of their own. They are made here, without scripts.
+//! Web pages for payment staff, served on a separate listener. They are rendered on the server and use no
+//! JavaScript.
 //!
 //! | file | job |
 //! |---|---|
-//! | `access` | roles, passwords, sessions, the limit of attempts |
-//! | `html`, `style.css`, `words` | how it looks, and the steps of a payment in plain words |
-//! | `payments`, `story` | search, slow payments; a payment from beginning to end |
-//! | `movements`, `movement_story` | lists of pay-outs, refunds and disputes; one of them from beginning to end |
-//! | `queues` | what waits for people: stopped work, webhooks |
+//! | `access` | roles, passwords, sessions and login throttling |
+//! | `html`, `style.css`, `words` | layout, and plain-language descriptions of a payment's steps |
+//! | `payments`, `story` | search, slow payments, and one payment's history |
+//! | `movements`, `movement_story` | lists and histories of pay-outs, refunds and disputes |
+//! | `queues` | dead-lettered work and undelivered webhooks |
 //! | `decisions` | debts and write-offs; assigning a dispute |
 //! | `mismatches` | mismatches, and the bookings that close them |
-//! | `statements` | the statement of an account |
-//! | `reports` | acceptance rates, and payments for spreadsheets |
+//! | `statements` | account statements |
+//! | `reports` | acceptance rates, and the CSV export of payments |
 //!
 //! # Invariants
-//! - Text of users reaches a page only escaped.
-//! - Each action needs a form of the member's own session, and is recorded with the member's name.
+//! - User-supplied text is always escaped.
+//! - Every action requires the CSRF token of the member's session, and is recorded with the member's name.
 
 pub mod access;
 mod decisions;
@@ -53,11 +54,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Semaphore;
 
 const COOKIE_NAME: &str = "payments_staff";
-/// The longest form: a reason and some ids.
+/// The maximum size of a form body, which holds only a reason and some ids.
 const MAX_BODY: usize = 16 << 10;
-/// Passwords that are checked at once. Each check takes 19 MiB.
+/// The maximum number of concurrent password checks. Each needs 19 MiB.
 const CHECKS: usize = 2;
-/// The longest reason that is kept.
+/// A reason is truncated to this many characters.
 const LONGEST_REASON: usize = 500;
 
 type Form = BTreeMap<String, String>;
@@ -71,12 +72,12 @@ fn field<'a>(form: &'a Form, name: &str) -> &'a str {
     form.get(name).map_or("", String::as_str)
 }
 
-/// A text for an address.
+/// Percent-encodes a string for use in a URL.
 fn encode(text: &str) -> String {
     form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>().replace('+', "%20")
 }
 
-/// What the pages share.
+/// The state shared by the staff pages' handlers.
 #[derive(Clone, Debug)]
 pub(crate) struct Pages(Arc<Shared>);
 
@@ -98,8 +99,8 @@ impl Pages {
         Self(Arc::new(Shared { app, wallet, staff, reader, throttle, checks, is_tls }))
     }
 
-    /// A file for a spreadsheet, sent while `next_part` produces it. A failure after the first part ends the connection, so that
-    /// browsers do not take the download for complete.
+    /// Streams a CSV download as `next_part` produces it. A failure after the first chunk aborts the
+    /// connection, so that browsers do not treat the download as complete.
     async fn stream(
         &self,
         name: &str,
@@ -156,19 +157,19 @@ pub(crate) fn router(pages: Pages) -> Router {
         .with_state(pages)
 }
 
-/// A page that says why something was not done.
+/// Renders an error page.
 fn refusal(status: StatusCode, title: &str, reason: &str) -> Response {
     let content = format!("<p>{}</p><p><a href=\"/\">All payments</a></p>", text(reason));
     page_with(status, title, None, "", "", &content)
 }
 
-/// Goes to another page after a form.
+/// Redirects with 303 See Other, as after a form submission.
 fn redirect(path: &str) -> Response {
     let location = HeaderValue::from_str(path).unwrap_or(HeaderValue::from_static("/"));
     (StatusCode::SEE_OTHER, [(LOCATION, location)]).into_response()
 }
 
-/// Why a page cannot be shown.
+/// An error response from a staff page.
 #[derive(Debug)]
 pub(crate) struct Failure(Response);
 
@@ -203,7 +204,7 @@ pub(crate) struct Visitor {
 }
 
 impl Visitor {
-    /// The hidden field of each form.
+    /// The hidden input with the CSRF token, which every form must include.
     fn hidden(&self) -> String {
         format!("<input type=hidden name=token value=\"{}\">", self.form_token)
     }
@@ -216,7 +217,8 @@ impl Visitor {
         self.member.role >= role
     }
 
-    /// Refuses a page about all sellers, or one for another role.
+    /// Checks that the member has at least `role`, and is not barred from `path` by a restriction to certain
+    /// sellers.
     fn require(&self, role: Role, path: &str) -> Result<(), Failure> {
         if self.may(role) && html::may_open(&self.member, path) {
             return Ok(());
@@ -227,7 +229,7 @@ impl Visitor {
         ))
     }
 
-    /// Reads a form that this visitor has sent from a page of theirs.
+    /// Parses a submitted form and verifies its CSRF token.
     fn form(&self, body: &[u8]) -> Result<Form, Failure> {
         let form = form_of(body);
         if form.get("token").is_some_and(|token| is_equal(token, &self.form_token)) {
@@ -237,7 +239,7 @@ impl Visitor {
     }
 }
 
-/// The reason in a form. Actions that cannot be taken back need one.
+/// Extracts a form's `reason` field, which irreversible actions require.
 fn reason(form: &Form) -> Result<String, Failure> {
     let reason: String = form
         .get("reason")
@@ -267,7 +269,7 @@ impl FromRequestParts<Pages> for Visitor {
     }
 }
 
-/// A path of this site, or the first page.
+/// Returns `path` if it is local to this site, and `/` otherwise. This prevents open redirects after login.
 fn local_path(path: Option<&String>) -> &str {
     let is_local = |path: &&str| {
         path.starts_with('/')
@@ -324,7 +326,7 @@ async fn log_in(State(pages): State<Pages>, extensions: Extensions, body: Bytes)
     let Ok(place) = pages.0.checks.acquire().await else {
         return login_form(StatusCode::SERVICE_UNAVAILABLE, &next, "The service ends.");
     };
-    // A check takes tens of milliseconds of a processor.
+    // Hashing the password takes tens of milliseconds of CPU, so keep it off the async threads.
     let checked = tokio::task::spawn_blocking(move || shared.staff.verify(&name, &password).cloned()).await;
     drop(place);
     let Ok(Some(member)) = checked else {

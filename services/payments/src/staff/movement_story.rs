@@ -1,4 +1,4 @@
-//! A pay-out, a refund or a dispute from its beginning to its end, and decisions about a stopped one.
+//! The detail page of a pay-out, refund or dispute, with its history and the actions for a dead-lettered one.
 
 use super::access::Role;
 use super::html::{facts, money, table, text, words_of};
@@ -28,7 +28,8 @@ fn not_found(kind: Kind) -> Failure {
     )
 }
 
-/// The steps of a checkout that are about one of its refunds: requests that name it, their answers, and the provider's events.
+/// Filters a checkout's history down to one refund: its requests, their responses, the provider's events
+/// about it, and later operator actions.
 fn about_refund(attempts: Vec<(Time, Note)>, refund: &Movement) -> Vec<(Time, Note)> {
     let number = refund.key.rsplit('/').next().and_then(|number| number.parse().ok());
     let mut is_asked = false;
@@ -57,7 +58,7 @@ fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, 
         Kind::Refund => {
             let attempts = about_refund(stories::story(connection, checkout)?, movement);
             let mut entries = search::ledger_entries(connection, checkout)?;
-            // What a seller owes for it is booked without the checkout.
+            // A debt from the refund is booked without a checkout id, so look for it by account.
             let (seller, name) = (movement.accounts.concat(), format!("/{checkout}/{id}"));
             entries.extend(search::ledger_entries_of_account(connection, &seller, &name, *created_at)?);
             (attempts, entries, Vec::new())
@@ -67,7 +68,7 @@ fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, 
             (attempts, search::ledger_entries(connection, checkout)?, Vec::new())
         }
     };
-    // An order can have the same id as a refund.
+    // Filter by the entry's kind too, because an order can have the same id as a refund.
     entries.retain(|entry| {
         let (kind, subject) = subject_of(&entry.id);
         id.split('/').next() == Some(subject) && is_of_refund(kind) == (movement.kind == Kind::Refund)
@@ -170,10 +171,11 @@ pub(super) async fn show(
     html.extend(dispute.map(|dispute| super::decisions::dispute_forms(&visitor, &dispute)));
     html += &reversal_table(&reversals, currency);
     if !member.sellers.is_empty() {
-        // The provider answers with lists that have other sellers' pay-outs and refunds.
+        // Hide raw responses from members restricted to certain sellers. The provider's lists include other
+        // sellers' pay-outs and refunds.
         steps.iter_mut().for_each(|(.., original)| original.clear());
     }
-    // The steps name amounts of all sellers.
+    // The history shows every seller's amounts, so the member must be allowed to see all of them.
     if is_whole && !steps.is_empty() {
         html += &story::timeline(steps);
     }
@@ -201,7 +203,8 @@ pub(super) async fn decide(
         if movement.stopped.is_some() {
             money_out::resume(connection, &id, &by, gives_up, &clearing)?;
         } else {
-            // A second click on Resend does no harm, but an old page must not end what a colleague has resumed.
+            // A second click on Resend is harmless, but a stale page must not abandon what a colleague has
+            // resumed.
             anyhow::ensure!(!gives_up, "It is not stopped any more. Load its page again.");
         }
         Ok(Some(lists::path(&movement)))

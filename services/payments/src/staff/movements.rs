@@ -1,4 +1,4 @@
-//! Lists of pay-outs, refunds and disputes, and their files for spreadsheets.
+//! The list pages and CSV exports of pay-outs, refunds and disputes.
 
 use super::access::{Member, Role};
 use super::html::{alert, money, table, text, words_of};
@@ -19,10 +19,10 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{get, post};
 
-/// The pages of one kind.
+/// The section of the site for one kind of movement.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Section {
-    /// One of them.
+    /// The singular display name, such as "Refund".
     pub(super) name: &'static str,
     /// The path of the list.
     pub(super) path: &'static str,
@@ -59,7 +59,7 @@ pub(super) fn router() -> Router<Pages> {
             .route(path, get(list))
             .route(&format!("{path}.csv"), get(file))
             .route(&format!("{path}/{key}"), get(show));
-        // A refund is stopped and resumed with its payment.
+        // Refunds have no action routes, because a refund is dead-lettered and resumed with its checkout.
         for (action, gives_up) in
             [("resend", false), ("give-up", true)].into_iter().filter(|_| kind != Kind::Refund)
         {
@@ -83,17 +83,18 @@ pub(super) fn link(movement: &Movement) -> String {
     format!("<a{class} href=\"{}\">{}</a>", path(movement), text(&movement.id))
 }
 
-/// Whether a member sees some of a movement.
+/// Whether the member may see the movement: the member is unrestricted, or may see one of its sellers.
 pub(super) fn is_seen(member: &Member, movement: &Movement) -> bool {
     member.sellers.is_empty() || movement.accounts.iter().any(|account| member.sees(account))
 }
 
-/// Whether a member who sees a movement sees all of its sellers.
+/// Whether the member may see all of the movement's sellers.
 pub(super) fn is_whole(member: &Member, movement: &Movement) -> bool {
     movement.accounts.iter().all(|account| member.sees(account))
 }
 
-/// Why a movement is stopped. The reason can name other sellers and their amounts.
+/// The dead-letter reason to show to `member`. It is hidden unless the member may see all sellers involved,
+/// because it can name them and their amounts.
 pub(super) fn reason_for(member: &Member, movement: &Movement, reason: String) -> String {
     if is_whole(member, movement) {
         reason
@@ -102,7 +103,7 @@ pub(super) fn reason_for(member: &Member, movement: &Movement, reason: String) -
     }
 }
 
-/// The amount, or the part of it that the member's sellers pay.
+/// Renders the full amount, or only the share of the member's sellers if others are involved.
 pub(super) fn amount(member: &Member, movement: &Movement) -> String {
     if is_whole(member, movement) {
         return movement.amount.map_or("all of it".to_owned(), |amount| money(amount, movement.currency));
@@ -137,7 +138,7 @@ pub(super) fn state(movement: &Movement) -> String {
     format!("<span><span class={class}>{}</span>{reversed}{stopped}</span>", words_of(&movement.status))
 }
 
-/// The deadline for evidence, while it matters.
+/// Renders a dispute's evidence deadline, if evidence is still awaited.
 pub(super) fn evidence_due(movement: &Movement) -> Option<String> {
     movement.evidence_due.filter(|_| matches!(&*movement.status, "EVIDENCE_DUE" | "INQUIRY")).map(moment)
 }
@@ -166,7 +167,7 @@ fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &
     table(&columns, &found.map(row).collect::<Vec<_>>())
 }
 
-/// A heading and a table for each kind among these movements, as far as the member sees them.
+/// Renders a heading and a table per kind, with only the movements that the member may see.
 pub(super) fn tables(found: &[Movement], member: &Member) -> String {
     let of_kind = |kind: Kind| {
         let mut own =
@@ -177,7 +178,7 @@ pub(super) fn tables(found: &[Movement], member: &Member) -> String {
     Kind::ALL.into_iter().filter_map(of_kind).collect()
 }
 
-/// The movements of all kinds that the text of a search for payments names.
+/// Finds the pay-outs, refunds and disputes that match a payment search's text.
 pub(super) fn with_id(connection: &mut Connection, search: &Search) -> Result<Vec<Movement>, DatabaseError> {
     let mut found = Vec::new();
     let search =
@@ -188,7 +189,7 @@ pub(super) fn with_id(connection: &mut Connection, search: &Search) -> Result<Ve
     Ok(found)
 }
 
-/// Unlike the search for payments, this one has no default period.
+/// Builds a movement search from the query. Unlike a payment search, it has no default start date.
 fn search_in(query: &Form, member: &Member, now: Time) -> Result<Search, String> {
     let search = search_of(query, member, now)?;
     Ok(Search { from: search.from.filter(|_| !field(query, "from").is_empty()), ..search })

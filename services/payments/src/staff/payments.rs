@@ -1,4 +1,4 @@
-//! The search for payments, and those that take longer than usual.
+//! The payment search page, and the page of unusually slow payments.
 
 use super::access::Member;
 use super::html::{alert, table, text};
@@ -11,13 +11,14 @@ use axum::response::Response;
 use std::time::Duration;
 
 pub(super) const PAGE: u32 = 50;
-/// Texts and amounts are looked for in this time, unless the search names another one.
+/// How far back a search by text or amount looks if no start date is given.
 const RECENT: Duration = Duration::from_secs(90 * 24 * 3600);
-/// Payments from which the usual time is taken.
+/// The number of recent payments sampled to estimate the usual time to credit a seller.
 const SAMPLE: u32 = 1000;
-/// A seller has the money within the usual time, and this is the least of it.
+/// The lower bound on the usual time to credit a seller. A shorter wait is never listed as slow.
 const LEAST_USUAL: Duration = Duration::from_secs(5);
-/// A page should be open, and a bank should have paid, within these times.
+/// A payment is slow if its checkout session has not opened within `PAGE_TIME`, or the buyer's bank has not
+/// paid within `BANK_TIME`.
 const PAGE_TIME: Duration = Duration::from_secs(60);
 const BANK_TIME: Duration = Duration::from_secs(24 * 3600);
 const STATES: [(&str, &str); 5] =
@@ -35,7 +36,8 @@ pub(super) fn typed_amount(typed: &str) -> Option<Amount> {
     let last = kept.rfind(['.', ',']);
     let point = last.filter(|at| {
         let sign = &kept[*at..=*at];
-        // 1,234 and 1.234.567 are whole; 12.500 is an amount in a currency with three digits.
+        // In `1,234` and `1.234.567` the separators group thousands. `12.500` is read as having three decimal
+        // places.
         let is_group = kept.len() - at == 4 && (sign == "," || kept.matches(sign).count() > 1);
         !is_group || kept[..*at].contains(if sign == "," { '.' } else { ',' })
     });
@@ -52,7 +54,7 @@ fn day(typed: &str) -> Option<Time> {
     Time::parse(&format!("{typed}T00:00:00Z"))
 }
 
-/// The search that a query asks for.
+/// Builds a search from the query parameters, restricted to the sellers that `member` may see.
 pub(super) fn search_of(query: &Form, member: &Member, now: Time) -> Result<Search, String> {
     let field = |name: &str| query.get(name).map(String::as_str).unwrap_or_default();
     let date = |name: &str| match field(name) {
@@ -72,7 +74,7 @@ pub(super) fn search_of(query: &Form, member: &Member, now: Time) -> Result<Sear
         text: field("q").to_owned(),
         amount,
         from: date("from")?.or(is_filtered.then_some(recent)),
-        // The last day belongs to it.
+        // Add a day, because the `until` date is inclusive.
         until: date("until")?.map(|day| day.after(Duration::from_secs(24 * 3600))),
         state: field("state").to_owned(),
         sellers: member.sellers.clone(),
@@ -97,7 +99,7 @@ fn state(found: &Found) -> &'static str {
     }
 }
 
-/// The name of a buyer, or the beginning of what is known.
+/// The buyer's name or e-mail address, or else the start of the shop's raw buyer details.
 pub(super) fn buyer(info: &str) -> String {
     let value: serde_json::Value = serde_json::from_str(info).unwrap_or_default();
     let field = |name: &str| value.get(name).and_then(serde_json::Value::as_str);
@@ -107,14 +109,14 @@ pub(super) fn buyer(info: &str) -> String {
     shown.chars().take(80).collect()
 }
 
-/// A time for people.
+/// Renders a timestamp to the second, with the full value as a tooltip.
 pub(super) fn moment(time: Time) -> String {
     let full = time.to_string();
     format!("<span class=number title=\"{full}\">{} {}</span>", &full[..10], &full[11..19])
 }
 
 pub(super) fn link(id: &str) -> String {
-    // Long ids are broken into lines.
+    // Only short ids are kept on one line. Long ones may wrap.
     let class = if id.len() <= 24 { " class=id" } else { "" };
     format!("<a{class} href=\"/payments/{}\">{}</a>", encode(id), text(id))
 }
@@ -134,7 +136,8 @@ fn row(found: &Found, member: &Member) -> Vec<String> {
     ]
 }
 
-/// The form of a search. `label` says what its text may be; `states` are values with their names.
+/// Renders a search form. `label` labels the text field, and `states` lists the state filter's (value, label)
+/// pairs.
 pub(super) fn search_form(query: &Form, label: &str, states: &[(&str, &str)]) -> String {
     let field = |name: &str| text(query.get(name).map(String::as_str).unwrap_or_default());
     let option = |(value, name): &(&str, &str)| {
@@ -165,7 +168,7 @@ pub(super) fn query_link(path: &str, query: &Form, (changed, value): (&str, &str
     format!("<a href=\"{path}?{}\">{name}</a>", text(link.finish()))
 }
 
-/// Links to the newer and the older page of a list that shows `count` rows, and to its file if the visitor may export it.
+/// Renders the pagination links for a page of `count` rows, and a CSV link if the visitor may export.
 pub(super) fn list_links(
     visitor: &Visitor,
     [path, file]: [&str; 2],

@@ -1,4 +1,4 @@
-//! What waits for people: stopped work and webhooks that shops do not take, and what staff do about them.
+//! The pages for dead-lettered work and undelivered shop webhooks, and their resend and give-up actions.
 
 use super::access::Role;
 use super::html::{money, table, text};
@@ -17,7 +17,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 
-/// Rows of a queue that are shown at once.
+/// The maximum number of rows shown per queue.
 const MOST: u32 = 200;
 
 pub(super) async fn stopped(State(pages): State<Pages>, visitor: Visitor) -> Result<Response, Failure> {

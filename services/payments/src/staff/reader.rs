@@ -1,15 +1,16 @@
-//! Connections that only read. A long search must not delay payments, which share one thread with a SQLite file.
+//! A separate connection pool for reads. With SQLite, all payments share one database thread, which a long
+//! search must not block.
 
 use crate::database::{Connection, DatabaseError};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Searches at once. Others wait.
+/// The maximum number of concurrent searches. Further ones wait.
 const CONCURRENCY: usize = 4;
 const TIME_LIMIT: Duration = Duration::from_secs(15);
 
-/// Connections for pages.
+/// A pool of database connections for long reads.
 #[derive(Clone, Debug)]
 pub(crate) struct Reader {
     address: Arc<str>,
@@ -22,7 +23,7 @@ impl Reader {
         Self { address: address.into(), idle: Arc::default(), places: Arc::new(Semaphore::new(CONCURRENCY)) }
     }
 
-    /// Runs queries, each in a transaction of its own.
+    /// Runs `work` on a pooled connection. There is no enclosing transaction, so each query runs in its own.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce(&mut Connection) -> Result<T, DatabaseError> + Send + 'static,
@@ -43,7 +44,8 @@ impl Reader {
         tokio::task::spawn_blocking(search).await.map_err(|_| DatabaseError::Overloaded)?
     }
 
-    /// Runs one step of longer work, and hands the work back. Other searches can run between two steps.
+    /// Runs one step of a long job, and returns the closure for the next step. Other searches can run between
+    /// steps.
     pub(super) async fn step<T: Send + 'static, W>(&self, mut work: W) -> Result<(T, W), DatabaseError>
     where
         W: FnMut(&mut Connection) -> Result<T, DatabaseError> + Send + 'static,

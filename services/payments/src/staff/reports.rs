@@ -1,4 +1,4 @@
-//! Acceptance rates, and payments for spreadsheets.
+//! The acceptance rate report, and the CSV export of payments.
 
 use super::access::Role;
 use super::html::{file, table, text};
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 const DAY: i64 = 24 * 3600 * 1000;
 const DAYS: i64 = 30;
 const MOST_DAYS: i64 = 400;
-/// Payments that are read at once for a file.
+/// The number of payments read per chunk of a CSV export.
 const PART_PAYMENTS: u32 = 1000;
 
 pub(super) async fn payments_file(
@@ -48,7 +48,8 @@ pub(super) async fn payments_file(
         let found = search::search(connection, &search)?;
         is_done = found.len() < PART_PAYMENTS as usize;
         if let Some(last) = found.last() {
-            // Continue at the last one's millisecond, so that new payments shift nothing and no offset grows.
+            // Resume from the last payment's timestamp, skipping those already seen in that millisecond. A
+            // plain offset would keep growing, and new payments would shift it.
             let until = Some(Time(last.created_at.0 + 1));
             let seen = found.iter().filter(|found| found.created_at == last.created_at).count();
             let earlier = if until == search.until { search.skip } else { 0 };
@@ -79,7 +80,7 @@ fn payment_rows(found: &search::Found) -> impl Iterator<Item = Vec<Cell>> {
 fn since(query: Option<&str>, now: Time) -> (i64, Time) {
     let query = form_of(query.unwrap_or_default().as_bytes());
     let days = query.get("days").and_then(|days| days.parse().ok()).unwrap_or(DAYS).clamp(1, MOST_DAYS);
-    // Whole days, so that the oldest one is complete.
+    // Start at midnight, so that the oldest day is complete.
     (days, Time((now.0 / DAY - days + 1).max(0) * DAY))
 }
 

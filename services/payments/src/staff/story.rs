@@ -1,4 +1,4 @@
-//! A payment from its beginning to its end, on one page.
+//! The detail page of a payment, with its full history.
 
 use super::access::Role;
 use super::html::{table, text};
@@ -18,7 +18,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use std::fmt::Write as _;
 
-/// Deliveries that are shown.
+/// The maximum number of webhook deliveries shown in a history.
 pub(super) const MOST_DELIVERIES: u32 = 500;
 
 /// Everything that is known of a payment.
@@ -53,7 +53,7 @@ fn load(connection: &mut Connection, id: &str) -> Result<Option<Story>, Database
     }))
 }
 
-/// Where a payment stands, in a sentence.
+/// A CSS class and a one-sentence summary of the payment's status.
 fn summary(checkout: &Checkout) -> (&'static str, &'static str) {
     let all = |status| checkout.orders.iter().all(|order| order.status == status);
     if checkout.stopped.is_some() {
@@ -85,7 +85,7 @@ fn word<T: PartialEq>(names: &[(T, &'static str)], value: &T) -> String {
         .replace('_', " ")
 }
 
-/// A step of the story: when, in words, how it looks, and the original text.
+/// A timeline entry: its time, description, tone and the raw message.
 pub(super) type Step = (Time, String, Tone, String);
 
 fn steps(story: &Story) -> Vec<Step> {
@@ -152,9 +152,9 @@ pub(super) fn delivery_step(delivery: &Delivery) -> Step {
     (at, sentence, tone, format!("{} {url} {}", delivery.event, delivery.answer))
 }
 
-/// The steps in the order of time.
+/// Renders the steps as a chronological list.
 pub(super) fn timeline(mut steps: Vec<Step>) -> String {
-    // Steps of one moment keep the order in which they were written.
+    // The sort is stable, so steps with the same timestamp keep their recorded order.
     steps.sort_by_key(|(at, ..)| *at);
     let mut html = "<h2>What happened</h2><ol class=story>".to_owned();
     for (at, sentence, tone, original) in steps {
@@ -173,7 +173,8 @@ pub(super) fn timeline(mut steps: Vec<Step>) -> String {
     html + "</ol>"
 }
 
-/// What may be done about what is stopped for `reason` and has its page at `path`. `giving_up` says what that means for it.
+/// Renders the Resend and Give up forms for the dead-lettered item at `path`. `giving_up` explains the
+/// consequence of giving it up.
 pub(super) fn actions(visitor: &Visitor, path: &str, reason: &str, giving_up: &str) -> String {
     let hidden = visitor.hidden();
     let mut html = format!("<div class=\"note bad\" role=alert><p>{}</p>", text(reason));
@@ -239,7 +240,7 @@ pub(super) async fn show(
         .collect();
     html += &table(&["Order", "Seller", "Amount", "State"], &orders);
     html += &movements::tables(&story.movements, &visitor.member);
-    // What follows names amounts of all sellers.
+    // The details show every seller's amounts, so the member must be allowed to see all of them.
     if is_whole {
         html += &details(&story);
     }

@@ -3,7 +3,7 @@
 use crate::database::stories::{Fact, Note};
 use serde_json::Value;
 
-/// How a step is shown.
+/// Whether a step is styled as neutral, successful or failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tone {
     Plain,
@@ -11,14 +11,14 @@ pub(super) enum Tone {
     Bad,
 }
 
-/// A step: what happened, and how it is shown.
+/// A step's description and tone.
 pub(super) type Words = (String, Tone);
 
 fn plain(text: impl Into<String>) -> Words {
     (text.into(), Tone::Plain)
 }
 
-/// Describes a step of a story.
+/// Describes an entry of a payment's history in plain language.
 pub(super) fn note(Note { fact, text, .. }: &Note) -> Words {
     match fact {
         Fact::Request => plain(format!("The service: {text}")),
@@ -46,13 +46,13 @@ fn reply(response: &str) -> Words {
             let message = json["error"]["message"].as_str().unwrap_or(body);
             (format!("The provider answers with an error ({status}): {message}"), Tone::Bad)
         }
-        // Long answers are cut off.
+        // Long responses are truncated when stored, so they no longer parse as JSON.
         Value::Null => plain("The provider has answered."),
         _ => object(&json, "The provider answers: "),
     }
 }
 
-/// Describes a page, a refund or a list of the provider.
+/// Describes a provider object, such as a session, refund or list, in a sentence that starts with `begin`.
 fn object(object: &Value, begin: &str) -> Words {
     let field = |name: &str| object.get(name).and_then(Value::as_str).unwrap_or_default();
     let (text, tone) = match (field("object"), field("status"), field("payment_status")) {

@@ -1,4 +1,5 @@
-//! The OpenAPI 3.1 document. Its schemas derive from the types; `tests/suite/openapi.rs` checks the operations against the service.
+//! The OpenAPI 3.1 document. Its schemas derive from the types; `tests/suite/openapi.rs` checks the
+//! operations against the service.
 
 mod errors;
 mod operations;

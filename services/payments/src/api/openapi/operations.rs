@@ -1,4 +1,4 @@
-//! The endpoints.
+//! The OpenAPI descriptions of the endpoints.
 
 use super::errors;
 use super::schemas::{date, of, string};
@@ -19,7 +19,7 @@ const IN_LINKS: &str =
     "It is part of the link, and required if the checkout has `buyer_email` or `return_url`.";
 const REPEATED: &str = "It exists already with the same fields. This is its current state.";
 
-/// An operation under construction.
+/// A builder for an OpenAPI operation.
 struct Operation {
     method: &'static str,
     path: &'static str,
@@ -74,7 +74,8 @@ impl Operation {
         self.errors(&["invalidField"])
     }
 
-    /// The query parameters so far mean their default when they are empty, as forms send them.
+    /// Marks the query parameters added so far as accepting an empty value, which forms send and which
+    /// selects the default.
     fn allow_empty_query(mut self) -> Self {
         for parameter in self.parameters.iter_mut().filter(|parameter| parameter["in"] == "query") {
             parameter["allowEmptyValue"] = true.into();

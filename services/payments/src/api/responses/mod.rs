@@ -1,4 +1,5 @@
-//! What responses and webhooks show. The OpenAPI document takes its schemas from these types and their comments.
+//! The bodies of API responses and shop webhooks. The OpenAPI document takes its schemas from these types and
+//! their doc comments.
 
 mod accounts;
 mod pay_outs;
@@ -9,7 +10,6 @@ pub(crate) use accounts::{Account, AccountUpdate, Debt, OnboardingLink, Statemen
 pub(crate) use pay_outs::{PayOut, Reversal};
 pub(crate) use payments::{Checkout, CheckoutPage, CheckoutStatus, Dispute, PaymentOrder, Refund};
 
-/// A response as JSON.
 pub(crate) fn json(response: impl serde::Serialize) -> serde_json::Value {
     serde_json::to_value(response).expect("the keys of responses are strings")
 }

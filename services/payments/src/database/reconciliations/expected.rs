@@ -1,5 +1,5 @@
-//! The ledger's side of a reconciliation: the charges, refunds, pay-outs and disputes that the provider's files should
-//! contain.
+//! The ledger's side of a reconciliation: the charges, refunds, pay-outs and disputes that the provider's
+//! files should contain.
 
 use super::for_each_row;
 use crate::database::values::amount;
@@ -10,7 +10,7 @@ use crate::reconciliation::{Entry, EntryState};
 use crate::statement::LineKind;
 use crate::time::Time;
 
-/// What an entry is about.
+/// The checkout, pay-out or dispute that a reconciliation entry belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Subject<'a> {
     /// The checkout with this id.
@@ -46,7 +46,7 @@ fn is_set(row: &Row, column: &str) -> Result<bool, DatabaseError> {
     Ok(row.get::<Option<String>>(column)?.is_some())
 }
 
-/// The ids in these columns. A column may hold several, with blanks between them.
+/// Collects the space-separated ids in `columns`.
 fn ids_in(row: &Row, columns: &[&str]) -> Result<Vec<String>, DatabaseError> {
     let mut ids = Vec::new();
     for column in columns {
@@ -56,15 +56,15 @@ fn ids_in(row: &Row, columns: &[&str]) -> Result<Vec<String>, DatabaseError> {
     Ok(ids)
 }
 
-/// The sum of the amounts in a column, which has blanks between them.
+/// Sums the space-separated amounts in `column`.
 fn sum_in(row: &Row, column: &str) -> Result<Amount, DatabaseError> {
     row.get::<Option<String>>(column)?.unwrap_or_default().split_whitespace().map(amount).sum()
 }
 
-/// All entries since a time, and the older ones that are booked and that no file has contained yet.
+/// All entries from `since` on, plus older booked entries that no statement has matched yet.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn entries(connection: &mut Connection, since: Time) -> Result<Vec<Entry>, DatabaseError> {
     let mut entries = Vec::new();
     let first_day = since.date();
@@ -81,7 +81,8 @@ pub fn entries(connection: &mut Connection, since: Time) -> Result<Vec<Entry>, D
     Ok(entries)
 }
 
-/// The provider charges once for all orders of a checkout. Charges stored before schema 5 name only their checkout.
+/// Adds one entry per checkout session, because the provider charges once for all orders. Charges stored
+/// before schema 5 have no payment id and are matched by checkout.
 fn charges(
     connection: &mut Connection,
     since: Time,
@@ -123,8 +124,8 @@ fn charges(
     )
 }
 
-/// A refund that fails has a second line, for its return. One in the provider's dashboard has a row for each order, of
-/// which the first stands for all.
+/// Adds two entries per refund: the refund, and the return of its money in case it fails. A dashboard refund
+/// is stored as one row per order, and those rows are summed under the first.
 fn refunds(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(), DatabaseError> {
     let sql = "SELECT r.checkout_id, r.refund_number, r.refund_state, r.provider_token, r.created_at, s.provider_payment,
                (SELECT string_agg(charge_id, ' ') FROM charge_attempt c WHERE c.provider_payment = s.provider_payment AND c.is_accepted) AS charges,
@@ -198,7 +199,8 @@ fn pay_outs(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(
             state: state(is_set(row, "settled_at")?, true),
         };
         add(out.clone());
-        // A transfer comes back by reversals.
+        // A transfer to a connected account (`tr_`) is returned through reversals, which have their own
+        // entries.
         if has_failed || !row.get::<String>("provider_token")?.starts_with("tr_") {
             let (id, state) =
                 (format!("returned-pay-out/{id}"), state(is_set(row, "return_settled_at")?, has_failed));
@@ -243,7 +245,8 @@ fn dispute_entry(dispute: &str, position: u32) -> String {
     }
 }
 
-/// An entry for each known transaction of a dispute, and a pending one for the next, whose amount is not known.
+/// An entry for each known transaction of a dispute, and a pending one for the next, whose amount is not
+/// known.
 fn disputes(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(), DatabaseError> {
     let sql = "SELECT d.dispute_id, COALESCE(t.position, 0) AS number, d.amount, d.currency, d.created_at, d.provider_payment, d.checkout_id, d.fee,
                t.balance_amount, t.balance_currency, t.returned,
@@ -265,7 +268,8 @@ fn disputes(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(
             kind: if amount.is_negative() { LineKind::Chargeback } else { LineKind::ReversedChargeback },
             amount,
             currency: row.get("currency")?,
-            // The provider may keep the fee of a dispute that was won.
+            // Expect a fee only on the initial withdrawal. The provider may keep it even if the dispute is
+            // won.
             fee: row.get::<Option<Amount>>("fee")?.filter(|_| position == 0),
             in_balance: row.get::<Option<Amount>>("balance_amount")?.zip(row.get("balance_currency")?),
             date: row.get::<Time>("created_at")?.date(),

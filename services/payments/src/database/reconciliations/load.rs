@@ -1,4 +1,4 @@
-//! Reads what earlier reconciliations have left.
+//! Loads the state stored by earlier reconciliations.
 
 use super::open_lines::{self, format_named, line_key};
 use super::{BATCH, fetched, for_each_row};
@@ -16,20 +16,21 @@ use jiff::civil::Date;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A line that a person has closed is tried again by files that begin at most so long after it.
+/// A line that staff have closed is still rematched against files that begin up to this many days after it.
 const CLOSED_LINE_DAYS: i32 = 60;
 
-/// The history that a reconciliation of these files needs.
+/// Loads the history needed to reconcile `files`.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn history(connection: &mut Connection, files: &Files) -> Result<History, DatabaseError> {
     let statements = statements(connection)?;
     let since = files.first_day().map(|first| first.saturating_sub(CLOSED_LINE_DAYS.days()));
     Ok(History {
         lines: lines(connection, files, &statements)?,
         statements,
-        // Before the lines: one that a person closes in between is then seen as open by both.
+        // Read the mismatches before the open lines. A mismatch that staff close between the two reads then
+        // appears open in both.
         mismatches: mismatches(connection)?,
         open_lines: open(connection, since.unwrap_or(Date::MAX))?,
         pay_outs: pay_outs(connection)?,
@@ -179,7 +180,8 @@ fn mismatch(row: &Row) -> Result<Mismatch, DatabaseError> {
     })
 }
 
-/// The comparison with the wallet, and the service itself (`payments`), have mismatches of their own in this table.
+/// Loads the mismatches that reconciliations raised. The table also holds those of the wallet comparison and
+/// of the service itself (`payments`), which are excluded.
 fn mismatches(connection: &mut Connection) -> Result<StoredMismatches, DatabaseError> {
     let sql = "SELECT mismatch_id, class, disposition, happened_on, reference, known, currency, in_ledger, in_file, statement_name,
                explanation, closed_at, is_explained FROM mismatch

@@ -1,7 +1,7 @@
 //! Reconciliations in the database.
 //!
-//! A reconciliation may change millions of rows, and payments must not wait for it. It therefore reads without a
-//! transaction, and writes its changes as a redo log:
+//! A reconciliation may change millions of rows, and payments must not wait for it. It therefore reads
+//! without a transaction, and writes its changes as a redo log:
 //!
 //! 1. It stores its changes as steps, which nothing else reads.
 //! 2. It inserts the next number into `reconciliation`. That is the commit. If the number is taken, another
@@ -16,7 +16,8 @@
 //! | `steps` | turns changes into steps, and applies one |
 //! | `open_lines` | the stored form of a line |
 
-/// SQL with the rows of the JSON array `$1` between two parts, for SQLite and for PostgreSQL. Each row is `value`.
+/// Builds SQLite and PostgreSQL variants of a statement that selects from the JSON array `$1`. The array goes
+/// between `$before` and `$after`, and each element is available as `value`.
 macro_rules! over_rows {
     ($before:literal, $after:literal) => {
         $crate::database::reconciliations::Dialects {
@@ -55,8 +56,9 @@ impl Dialects {
     }
 }
 
-/// Reads a long result in batches. `start` has the columns of its key, with values before all rows. The query's parameters are
-/// the key after which it continues, the limit, and `parameters`.
+/// Visits a large result in batches, using keyset pagination. `start` lists the key columns with values that
+/// sort before every row. The query's parameters are the last key seen, the batch size, and then
+/// `parameters`.
 fn for_each_row(
     connection: &mut Connection,
     sql: &'static str,
@@ -76,7 +78,8 @@ fn for_each_row(
     }
 }
 
-/// Runs one of many transactions. SQLite's writers do not queue but poll, so the pause gives them their turn.
+/// Runs one transaction of a long series. On SQLite it then pauses, because other writers poll for the lock
+/// instead of queueing and would otherwise starve.
 fn in_turn<T>(
     connection: &mut Connection,
     work: impl FnOnce(&mut Connection) -> Result<T, DatabaseError>,
@@ -104,26 +107,28 @@ pub struct Run {
 pub struct Record {
     /// When it ran.
     pub at: Time,
-    /// Whether it read anything new of a provider, or asked the provider.
+    /// Whether the run read a new provider statement or fetched from the provider's API.
     pub has_provider_data: bool,
     /// The period that it fetched from the provider's API.
     pub fetched: Option<Range<Time>>,
 }
 
-/// What the caller does about entries that a file has and the ledger does not know as paid, within a transaction.
+/// A callback, run inside a transaction, for each entry that appears in a statement but is not paid according
+/// to the ledger.
 pub type AskProvider<'a> = &'a mut dyn FnMut(&mut Connection, &str) -> Result<(), DatabaseError>;
 
 impl Run {
-    /// Completes earlier reconciliations, and begins the next one. `id` must differ from that of any other run.
+    /// Completes earlier reconciliations, and begins the next one. `id` must be unique to this run.
     ///
     /// # Errors
-    /// The database refuses it.
+    /// A database operation failed.
     pub fn begin(
         connection: &mut Connection,
         id: String,
         ask: AskProvider<'_>,
     ) -> Result<Self, DatabaseError> {
-        // In this order: what is committed after the number was read makes this run fail at its own commit.
+        // Read the number first. Any reconciliation that commits afterwards takes this run's number, so this
+        // run cannot commit results based on stale reads.
         let last =
             connection.value("SELECT MAX(reconciliation_number) FROM reconciliation", &[])?.unwrap_or(0);
         while in_turn(connection, convert_old_lines)? {}
@@ -131,16 +136,16 @@ impl Run {
         Ok(Self { number: last + 1, id, steps: 0 })
     }
 
-    /// Its number.
+    /// The reconciliation number that this run will claim when it commits.
     #[must_use]
     pub fn number(&self) -> i64 {
         self.number
     }
 
-    /// Stores the next step.
+    /// Appends a step to this run's redo log.
     ///
     /// # Errors
-    /// The database refuses it.
+    /// A database operation failed.
     pub fn add(&mut self, connection: &mut Connection, step: Step) -> Result<(), DatabaseError> {
         self.steps += 1;
         let values =
@@ -149,10 +154,10 @@ impl Run {
         in_turn(connection, |connection| connection.execute(sql, &values).map(drop))
     }
 
-    /// Makes the steps count. `false` if another reconciliation was faster.
+    /// Commits the run by claiming its number. Returns `false` if another reconciliation claimed it first.
     ///
     /// # Errors
-    /// The database refuses it.
+    /// A database operation failed.
     pub fn commit(self, connection: &mut Connection, record: &Record) -> Result<bool, DatabaseError> {
         let (from, until) = record.fetched.as_ref().map(|period| (period.start, period.end)).unzip();
         let sql = "INSERT INTO reconciliation (reconciliation_number, run_id, reconciled_at, has_provider_data, fetched_from, fetched_until)
@@ -169,7 +174,8 @@ impl Run {
     }
 }
 
-/// The oldest step of a committed reconciliation, or of a run that lost its number to one.
+/// The oldest step that can be processed: its run either committed, or lost the race for its number and is to
+/// be discarded.
 fn next_step(connection: &mut Connection) -> Result<Option<Row>, DatabaseError> {
     connection.query_one(
         "SELECT s.reconciliation_number, s.run_id, s.step_number, r.run_id AS committed_run, r.reconciled_at FROM reconciliation_step s
@@ -179,18 +185,19 @@ fn next_step(connection: &mut Connection) -> Result<Option<Row>, DatabaseError> 
     )
 }
 
-/// Whether a reconciliation has steps that are not applied yet.
+/// Whether any reconciliation steps are still to be applied or discarded.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn is_incomplete(connection: &mut Connection) -> Result<bool, DatabaseError> {
     Ok(next_step(connection)?.is_some())
 }
 
-/// Applies or discards one step. `false` if there is none. Any number of processes may do this at once.
+/// Applies or discards one step. Returns `false` if there is none. Safe to call from several processes
+/// concurrently.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn advance(connection: &mut Connection, ask: AskProvider<'_>) -> Result<bool, DatabaseError> {
     let Some(next) = next_step(connection)? else { return Ok(false) };
     let (run_id, at): (String, Time) = (next.get("run_id")?, next.get("reconciled_at")?);
@@ -213,16 +220,17 @@ pub fn advance(connection: &mut Connection, ask: AskProvider<'_>) -> Result<bool
     Ok(true)
 }
 
-/// Applies all steps that are committed.
+/// Applies all committed steps.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn complete(connection: &mut Connection, ask: AskProvider<'_>) -> Result<(), DatabaseError> {
     while advance(connection, ask)? {}
     Ok(())
 }
 
-/// Copies some lines that were read before schema 5 to `counted_line`. `false` if there are none.
+/// Copies one batch of lines that were read before schema 5 to `counted_line`. Returns `false` if none were
+/// left.
 fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError> {
     let old = connection.query(
         "UPDATE statement_line SET is_copied = TRUE WHERE line_identity IN
@@ -231,7 +239,8 @@ fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError>
     )?;
     let id = |row: &Row| Ok([LineId::of(&row.get::<String>("line_identity")?).to_string()]);
     let ids = old.iter().map(id).collect::<Result<Vec<_>, DatabaseError>>()?;
-    // Their pay-outs may have arrived long ago, and must not be awaited again.
+    // Mark old lines as itemized. Their pay-outs may have reached the bank long ago, and must not be expected
+    // again.
     let sql = over_rows!(
         "INSERT INTO counted_line (line_id, occurrences, is_itemized) SELECT value->>0, 1, TRUE FROM",
         "WHERE TRUE ON CONFLICT DO NOTHING"
@@ -243,7 +252,7 @@ fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError>
 /// When the provider's movements were last reconciled.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn last_time(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
     connection.value(
         "SELECT COALESCE((SELECT MAX(reconciled_at) FROM reconciliation WHERE has_provider_data),
@@ -252,10 +261,10 @@ pub fn last_time(connection: &mut Connection) -> Result<Option<Time>, DatabaseEr
     )
 }
 
-/// The period that was fetched from the provider's API, and when that was last done.
+/// The overall period fetched from the provider's API so far, and the time of the latest fetch.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn fetched(connection: &mut Connection) -> Result<Option<(Range<Time>, Time)>, DatabaseError> {
     let row = connection.query_one(
         "SELECT MIN(fetched_from) AS began, MAX(fetched_until) AS ended, MAX(reconciled_at) AS fetched_at FROM reconciliation WHERE fetched_until IS NOT NULL",
@@ -269,7 +278,7 @@ pub fn fetched(connection: &mut Connection) -> Result<Option<(Range<Time>, Time)
 /// When the first checkout or pay-out was requested.
 ///
 /// # Errors
-/// The database refuses it.
+/// A database operation failed.
 pub fn first_payment(connection: &mut Connection) -> Result<Option<Time>, DatabaseError> {
     connection.value(
         "SELECT MIN(first) FROM (SELECT MIN(created_at) AS first FROM payment_event UNION SELECT MIN(created_at) FROM pay_out) firsts",

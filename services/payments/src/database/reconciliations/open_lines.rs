@@ -1,4 +1,4 @@
-//! The stored form of an open line.
+//! Serializes open (not yet matched) statement lines for the `open_line` table.
 
 use crate::database::values::{amount, currency, name_of, value_of};
 use crate::database::{DatabaseError, Row};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// The column `content`.
+/// The JSON stored in the `content` column.
 #[derive(Serialize, Deserialize)]
 struct Content<'a> {
     format: Cow<'a, str>,

@@ -9,17 +9,17 @@ use crate::statement::continuity::Summary;
 use crate::time::Time;
 use serde::Serialize;
 
-/// Asking for an entry takes several statements.
+/// The batch size of `ask_provider` steps. It is small because each entry takes several SQL statements.
 const ASK_BATCH: u32 = 25;
 
-/// Changes that take one short transaction.
+/// A batch of changes that is applied in one short transaction.
 #[derive(Clone, Debug)]
 pub struct Step {
     pub(super) kind: &'static str,
     pub(super) rows: String,
 }
 
-/// The statement for each kind of step. `$2` is the time, in those that have `true`.
+/// For each kind of step: its name, whether its SQL takes the reconciliation's time as `$2`, and the SQL.
 const KINDS: [(&str, bool, Dialects); 9] = [
     (
         "statements",
@@ -75,7 +75,7 @@ const KINDS: [(&str, bool, Dialects); 9] = [
              is_accepted = excluded.is_accepted, withdrawals = excluded.withdrawals, mismatch_id = excluded.mismatch_id"
         ),
     ),
-    // A person may have closed it since it was read. Then it stays theirs.
+    // Staff may have closed the mismatch since it was read. In that case, keep their closing time and reason.
     (
         "resolutions",
         true,
@@ -130,17 +130,17 @@ pub(super) fn apply(
     connection.execute(sql.of(connection), &parameters[..=usize::from(*has_time)]).map(drop)
 }
 
-/// Calls `add` with each step of reconciliation `number`.
+/// Splits the changes of reconciliation `number` into steps, and passes each to `add`.
 ///
 /// # Errors
-/// Those of `add`.
+/// `add` failed.
 pub fn steps(
     outcome: &Outcome,
     mut changes: Changes<'_>,
     number: i64,
     add: &mut dyn FnMut(Step) -> Result<(), DatabaseError>,
 ) -> Result<(), DatabaseError> {
-    // In the order of their keys, each step touches few pages of an index.
+    // Sort by key, so that each step touches few index pages.
     changes.lines.sort_unstable_by_key(|(id, _)| *id);
     changes.open_lines.sort_by_cached_key(|open| open.key);
     changes.finished_lines.sort_unstable();
@@ -266,7 +266,7 @@ fn mismatch_row<'a>(id: &'a str, mismatch: &'a Mismatch) -> impl Serialize {
 
 fn posting_row(posting: &Posting) -> impl Serialize {
     let [(first, amount), (second, _)] = &posting.legs;
-    // Money goes from the debited account to the credited one.
+    // The leg with the negative amount is the debit account.
     let (debit, credit) = if amount.is_negative() { (first, second) } else { (second, first) };
     let currency = &posting.currency;
     (

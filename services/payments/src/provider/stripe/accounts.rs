@@ -27,10 +27,12 @@ pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<ConnectedAccount>
 
 pub(super) fn request(stripe: &Stripe, action: AccountAction<'_>) -> Request {
     match action {
-        // Without an idempotency key: a second account whose link no seller gets stays empty.
+        // No idempotency key is needed. A duplicate account stays empty, because no seller receives its
+        // onboarding link.
         AccountAction::Create { account, generation, country, email, is_recipient } => {
-            // Under the full agreement Stripe rejects `transfers` alone in some countries (US, BR), and for platforms that it has
-            // not approved for that. A recipient cannot have `card_payments`.
+            // Under the full service agreement, also request `card_payments`: Stripe rejects `transfers`
+            // alone in some countries (US, BR) and for platforms not approved for it. A recipient account
+            // cannot have `card_payments`.
             let agreement = if is_recipient {
                 ("tos_acceptance[service_agreement]", "recipient")
             } else {

@@ -10,19 +10,19 @@ pub(super) fn currency_of(value: &Value) -> Option<Currency> {
     Currency::from_code(text(value, "currency")?)
 }
 
-/// The amount in a field.
+/// Reads the field `name` as an amount in Stripe's minor units.
 pub(super) fn amount_in(value: &Value, name: &str, currency: Currency) -> Option<Amount> {
     Some(Amount::from_units(value.get(name)?.as_i64()?, digits(currency)))
 }
 
-/// An amount for a request. One that cannot be written becomes 0, which Stripe refuses: a refund without an amount would
-/// return everything.
+/// Formats an amount in Stripe's minor units. An unrepresentable amount becomes 0, which Stripe rejects.
+/// Omitting it instead would turn a partial refund into a full one.
 pub(super) fn units(amount: Amount, currency: Currency) -> String {
     amount.to_units(digits(currency)).unwrap_or_default().to_string()
 }
 
 pub(super) fn refusal(amount: Amount, currency: Currency) -> Option<String> {
-    // Three digits are written, but the last one must be zero.
+    // For currencies with three decimal places, Stripe requires the last digit to be zero.
     let usable = digits(currency).min(2);
     let is_payable = amount.to_units(usable).is_some_and(|units| units > 0);
     (!is_payable).then(|| {
@@ -31,7 +31,8 @@ pub(super) fn refusal(amount: Amount, currency: Currency) -> Option<String> {
     })
 }
 
-/// Other currencies have the minimum of the account's own currency, converted, which only Stripe can check.
+/// Stripe's published minimum charge. For unlisted currencies the minimum is converted from the account's own
+/// currency, so only Stripe can check it.
 pub(super) fn minimum_charge(currency: Currency) -> Option<Amount> {
     let hundredths = match currency.code() {
         "GBP" => 30,

@@ -1,4 +1,4 @@
-//! Disputes of Stripe.
+//! Parses Stripe's dispute objects.
 
 use super::amounts::{amount_in, currency_of};
 use super::errors::{Error, classify, reason};
@@ -19,7 +19,8 @@ struct Movement {
     currency: Currency,
 }
 
-/// The first withdrawal, then the other transactions in the order of time. Empty until money was withdrawn.
+/// A dispute's balance transactions: the initial withdrawal first, then the rest chronologically. Empty until
+/// money has been withdrawn.
 fn movements(dispute: &Value) -> Option<Vec<Movement>> {
     let read = |value: &Value| {
         let currency = currency_of(value)?;
@@ -41,8 +42,9 @@ fn movements(dispute: &Value) -> Option<Vec<Movement>> {
     Some(all)
 }
 
-/// The first withdrawal stands for the disputed amount. What the later transactions change is converted at that rate, so the
-/// share that the sellers get back is the share that the provider has returned.
+/// Converts balance transactions into cumulative returned amounts in the payment's currency. The initial
+/// withdrawal corresponds to `disputed`, which fixes the exchange rate. Sellers therefore get back the same
+/// fraction that the provider returned.
 fn transactions(movements: &[Movement], disputed: Amount, currency: Currency) -> Vec<Transaction> {
     let of = |(position, movement): (usize, &Movement)| {
         let (first, later) = (&movements[0], &movements[1..=position]);
@@ -72,12 +74,12 @@ pub(super) fn report(value: &Value) -> Option<DisputeReport> {
     };
     let currency = currency_of(value)?;
     let movements = movements(value)?;
-    // Sellers pay in the payment's currency. A fee in another one stays with the service.
+    // Sellers pay in the payment's currency. The service bears a fee charged in any other currency.
     let unconverted = movements.first().filter(|first| first.currency == currency);
     let amount = unconverted.map(|first| -first.amount).or_else(|| amount_in(value, "amount", currency))?;
     Some(DisputeReport {
         id: text(value, "id")?.to_owned(),
-        // Payments of older programs have a charge only.
+        // Payments made by older integrations have a charge but no payment intent.
         payment: id_of(value, "payment_intent").or_else(|| id_of(value, "charge"))?,
         amount,
         currency,

@@ -1,19 +1,21 @@
-//! What an error of Stripe says about the request: <https://docs.stripe.com/error-low-level>.
+//! Classifies Stripe's errors by whether and how the request can be retried:
+//! <https://docs.stripe.com/error-low-level>.
 
 use crate::provider::Reply;
 use serde_json::Value;
 
-/// The kinds of errors.
+/// What an error response means for retrying the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Error {
     /// The request was not carried out, and never will be.
     Refused,
-    /// The error is stored under the idempotency key. The request may succeed later, under another key.
+    /// Stripe has cached the error under the idempotency key. A retry can succeed only under a new key.
     KeySpent {
         /// Whether it is certain that nothing was done under this key.
         had_no_effect: bool,
     },
-    /// The same request can be sent again: a proxy has answered, the API key is wrong, or Stripe is busy.
+    /// A transient error, so the request can be retried unchanged: a proxy responded, the API key is wrong,
+    /// or Stripe is busy.
     Passing,
 }
 
@@ -27,7 +29,7 @@ pub(super) fn classify(response: &Reply) -> Error {
     match response.status {
         _ if !error.is_object() || response.should_retry == Some(true) => Error::Passing,
         400 | 402 if error["code"] == "balance_insufficient" => Error::KeySpent { had_no_effect: true },
-        // An earlier request with other parameters has used the key.
+        // The idempotency key was already used with different parameters.
         400 if error["type"] == "idempotency_error" => Error::KeySpent { had_no_effect: false },
         400 if error["code"] == "rate_limit" => Error::Passing,
         400 | 402 | 404 | 422 => Error::Refused,
@@ -37,7 +39,8 @@ pub(super) fn classify(response: &Reply) -> Error {
     }
 }
 
-/// Stripe's own words for an error. The remedy is often at their end.
+/// The status and Stripe's full error message. The message is not truncated, because the remedy often comes
+/// at its end.
 pub(super) fn reason(response: &Reply) -> String {
     let error = error_of(response);
     let message = error["message"].as_str().unwrap_or("without a reason");

@@ -1,4 +1,5 @@
-//! Pay-outs at Stripe: a transfer reaches a seller's connected account, a payout only the platform's own bank.
+//! Pay-outs at Stripe. A pay-out to a seller's connected account is a Stripe *transfer*; a Stripe *payout*
+//! goes only to the platform's own bank.
 
 use super::amounts::{amount_in, currency_of, units};
 use super::errors::{Error, classify, reason};
@@ -10,13 +11,14 @@ use serde_json::Value;
 
 pub(super) const PAYOUTS: &str = "/v1/payouts";
 pub(super) const TRANSFERS: &str = "/v1/transfers";
-/// The values of `source_type`. Stripe takes from the first one unless a request names another.
+/// The values of Stripe's `source_type`. The first is its default.
 const SOURCES: [&str; 3] = ["card", "bank_account", "fpx"];
 
-/// A payout or transfer that this installation has sent. The provider's account may have others.
+/// Parses a Stripe payout or transfer. Returns `None` unless this installation sent it, since other programs
+/// may share the Stripe account.
 pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<PayOutReport> {
     let state = match text(value, "status") {
-        // A transfer has no status: it is done when it exists.
+        // A Stripe transfer has no status: it is complete as soon as it exists.
         _ if value["object"] == "transfer" => ProviderState::Paid,
         Some("paid") => ProviderState::Paid,
         Some("failed" | "canceled") => ProviderState::Failed,
@@ -54,7 +56,7 @@ fn find(pay_out: &PayOut, after: Option<&str>) -> Request {
     if pay_out.is_transfer() {
         list(TRANSFERS, &[("transfer_group", &transfer_group(pay_out))], after)
     } else {
-        // This list has no filter for our reference, so the metadata is compared.
+        // Stripe cannot filter payouts by our reference, so list them by time and match on their metadata.
         list(PAYOUTS, &[("created[gte]", &created_since(pay_out.since))], after)
     }
 }
@@ -100,7 +102,7 @@ pub(super) fn request(stripe: &Stripe, pay_out: &PayOut, action: &Action) -> Req
     }
 }
 
-/// The source balances in a currency.
+/// Extracts the source balances in `currency` from Stripe's balance object.
 fn funds(balance: &Value, currency: Currency) -> Option<Vec<Funds>> {
     let of = |state: &str| balance[state].as_array()?.iter().find(|part| currency_of(part) == Some(currency));
     let (available, pending) =
@@ -125,7 +127,7 @@ fn funds(balance: &Value, currency: Currency) -> Option<Vec<Funds>> {
     balance["available"].is_array().then_some(all)
 }
 
-/// The answer to a successful request.
+/// Interprets the body of a successful response to `action`.
 fn read(stripe: &Stripe, pay_out: &PayOut, action: &Action, body: &Value) -> Option<Answer<Input>> {
     let own = |item: &Value| report(stripe, item).filter(|report| report.id == pay_out.id);
     let items = || body.get("data")?.as_array();
@@ -157,11 +159,12 @@ pub(super) fn answer(stripe: &Stripe, pay_out: &PayOut, action: &Action, respons
         (Action::Send { .. }, Error::Refused) => Input::SendRefused(reason),
         (Action::Send { .. }, Error::KeySpent { had_no_effect: true }) => Input::LacksFunds(reason),
         (Action::Send { .. }, Error::KeySpent { .. }) => Input::KeySpent(reason),
-        // A restricted key may lack the permission.
+        // A restricted API key may not be allowed to read the balance.
         (Action::AskBalance, error) if error == Error::Refused || response.status == 403 => {
             Input::Balance(None)
         }
-        // The connected account may never have the money again, so the caller decides about another attempt.
+        // Treat insufficient funds as final. The connected account may never have the money again, so whether
+        // to retry is up to the API caller.
         (Action::SendReversal { name, .. }, Error::Refused | Error::KeySpent { had_no_effect: true }) => {
             Input::ReversalRefused(name.clone(), reason)
         }

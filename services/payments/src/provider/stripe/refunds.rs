@@ -1,4 +1,4 @@
-//! Refunds of Stripe.
+//! Builds Stripe's refund requests and parses the responses.
 
 use super::amounts::{amount_in, currency_of, units};
 use super::errors::{Error, classify, reason};
@@ -55,7 +55,7 @@ pub(super) fn find(payment: &str, after: Option<&str>) -> Request {
     list(ADDRESS, &[("payment_intent", payment)], after)
 }
 
-/// What a response means; `None` for errors that are the same for all requests.
+/// Interprets the response to a refund request. Returns `None` to fall back to the generic error handling.
 pub(super) fn answer(action: &Action, response: &Reply) -> Option<Answer> {
     let input = match (action, success(response)) {
         (Action::SendRefund { .. }, Some(body)) => Input::Refund(report(&body)?),

@@ -11,7 +11,8 @@ use serde_json::Value;
 
 pub(super) const ADDRESS: &str = "/v1/checkout/sessions";
 
-/// The checkout that an object names. That proves nothing: any program can write these fields.
+/// The checkout id in a Stripe object. It does not prove that the object is ours, because any program can set
+/// these fields.
 pub(super) fn checkout_of(value: &Value) -> Option<&str> {
     metadata(value, "checkout_id").or_else(|| text(value, "client_reference_id"))
 }
@@ -24,7 +25,8 @@ pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<SessionReport> {
         (_, "paid") => SessionState::Paid,
         ("open", _) => SessionState::Open,
         ("expired", _) | (_, "no_payment_required") => SessionState::Expired,
-        // The buyer has finished, but a bank needs days, or has declined.
+        // The session is complete but unpaid: the bank is either still processing the payment or has declined
+        // it.
         _ => match value.get("payment_intent").and_then(|intent| text(intent, "status")) {
             Some("requires_payment_method" | "canceled") => SessionState::Expired,
             _ => SessionState::Processing,
@@ -62,7 +64,8 @@ pub(super) fn open(
         .append_pair("success_url", &return_url)
         .append_pair("cancel_url", &cancel_url)
         .append_pair("expires_at", &expires_at.seconds().to_string())
-        // Otherwise Stripe may charge in the buyer's currency, and the amount would not be the checkout's.
+        // With adaptive pricing, Stripe may charge in the buyer's currency, and the payment would not match
+        // the checkout's total.
         .append_pair("adaptive_pricing[enabled]", "false")
         .append_pair(&format!("payment_intent_data[metadata][{MARK}]"), &stripe.mark)
         .extend_pairs(checkout.visit.buyer_email.iter().map(|email| ("customer_email", email)));
@@ -87,18 +90,18 @@ pub(super) fn ask(token: &str) -> Request {
     get(format!("{ADDRESS}/{token}?expand%5B%5D=payment_intent"))
 }
 
-/// What a response means; `None` for errors that are the same for all requests.
+/// Interprets the response to a session request. Returns `None` to fall back to the generic error handling.
 pub(super) fn answer(stripe: &Stripe, checkout: &str, action: &Action, response: &Reply) -> Option<Answer> {
     if let Some(body) = success(response) {
         let page = report(stripe, &body).filter(|_| checkout_of(&body) == Some(checkout))?;
         let is_still_open =
             matches!(action, Action::ExpireSession { .. }) && page.state == SessionState::Open;
-        // It is the answer to our own request.
+        // This is the response to our own request, so the session is ours even without a mark.
         return (!is_still_open)
             .then_some(Answer::Input(Input::Session(SessionReport { is_own: true, ..page })));
     }
     match action {
-        // The buyer has paid, or it has ended by itself: its state says which.
+        // The session is no longer open. Fetch it to learn whether it was paid or has expired.
         Action::ExpireSession { token, .. } if response.status == 400 => Some(Answer::Next(ask(token))),
         Action::OpenSession { number, .. } if classify(response) == Error::Refused => {
             let reason = format!("the provider refuses to open a page: {}", reason(response));

@@ -1,15 +1,15 @@
-//! Ids that are computed from what they stand for. A repeated request has the id of the first one, whichever process
-//! sends it, and also after the database was restored from a backup.
+//! Deterministic ids, which make requests idempotent. A retry derives the same id as the first attempt,
+//! whichever process sends it, and even after the database was restored from a backup.
 
 use ring::digest::{Context, SHA256};
 use std::fmt::Write as _;
 
-/// The UUID of these texts (version 8 of RFC 9562, from SHA-256).
+/// Derives a UUID (RFC 9562, version 8) from the SHA-256 hash of `parts`.
 #[must_use]
 pub fn uuid_of(parts: &[&str]) -> String {
     let mut context = Context::new(&SHA256);
     for part in parts {
-        // With the length, so that ("ab", "c") and ("a", "bc") differ.
+        // Prefix each part with its length, so that ("ab", "c") and ("a", "bc") hash differently.
         context.update(&u64::try_from(part.len()).unwrap_or(u64::MAX).to_be_bytes());
         context.update(part.as_bytes());
     }

@@ -1,4 +1,5 @@
-//! What the payment service, its statements and its sandbox share: money, times and computed ids.
+//! Value types shared by the payment service, its statement readers and its sandbox: money, timestamps and
+//! derived ids.
 
 #![forbid(unsafe_code)]
 

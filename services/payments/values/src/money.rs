@@ -5,7 +5,7 @@ use std::fmt;
 use std::iter::Sum;
 use std::ops::{Add, AddAssign, Neg, Sub};
 
-/// Digits behind the point that an amount can have. Fees of card schemes need more than their currency.
+/// Decimal places of an [`Amount`]. Card scheme fees need more precision than their currency has.
 const FRACTION_DIGITS: u8 = 6;
 /// An amount has at most 18 digits before the point. Sums of 10 trillion such amounts still fit.
 const LIMIT: i128 = 10_i128.pow(18 + FRACTION_DIGITS as u32);
@@ -18,8 +18,8 @@ pub struct Currency {
 }
 
 impl Currency {
-    /// The currency with this code, in upper or lower case. `None` also for codes that are no money of
-    /// payments, such as gold.
+    /// Looks up a currency by its code, ignoring case. Returns `None` for unknown codes and for those that
+    /// are not payment currencies, such as gold.
     #[must_use]
     pub fn from_code(code: &str) -> Option<Self> {
         let code = code.trim().to_ascii_uppercase();
@@ -27,13 +27,13 @@ impl Currency {
         Some(Self { code: code.as_bytes().try_into().ok()?, digits: u8::try_from(digits).ok()? })
     }
 
-    /// Its code in upper case.
+    /// The ISO 4217 code in upper case.
     #[must_use]
     pub fn code(&self) -> &str {
         std::str::from_utf8(&self.code).expect("codes are ASCII")
     }
 
-    /// Digits behind the point.
+    /// The currency's number of decimal places.
     #[must_use]
     pub fn digits(self) -> usize {
         usize::from(self.digits)
@@ -52,7 +52,7 @@ impl fmt::Debug for Currency {
     }
 }
 
-/// A unit with so many digits behind the point, in millionths.
+/// The smallest amount that has `digits` decimal places, in millionths.
 fn unit(digits: usize) -> i128 {
     (digits..usize::from(FRACTION_DIGITS)).fold(1, |unit, _| unit * 10)
 }
@@ -61,28 +61,28 @@ fn unit(digits: usize) -> i128 {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Amount(i128);
 
-/// Why a text is no amount.
+/// Why a string cannot be parsed as an amount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AmountError {
-    /// It has other characters than an amount.
+    /// The string is not a decimal number.
     #[error("it is not a decimal number such as 12.50")]
     Malformed,
-    /// It has more digits behind the point than allowed.
+    /// The string has more decimal places than allowed.
     #[error("it has too many digits after the decimal point")]
     TooFine,
-    /// It has more digits before the point than any payment.
+    /// The integer part has more than 18 digits.
     #[error("it is too large")]
     TooLarge,
 }
 
 impl Amount {
-    /// Nothing.
+    /// The amount zero.
     pub const ZERO: Self = Self(0);
 
-    /// Reads a decimal text with a point, as in `-12.50`.
+    /// Parses a decimal string such as `-12.50`.
     ///
     /// # Errors
-    /// The text has another form, or too many digits.
+    /// The string is malformed or has too many digits.
     pub fn parse(text: &str) -> Result<Self, AmountError> {
         let unsigned = text.strip_prefix('+').filter(|rest| !rest.starts_with('-'));
         match decimals::amount::parse(unsigned.unwrap_or(text).as_bytes(), FRACTION_DIGITS) {
@@ -93,21 +93,21 @@ impl Amount {
         }
     }
 
-    /// Reads an amount of the wallet, whose currencies may have up to 18 decimals. Digits beyond millionths are cut off, so that a tiny
-    /// transfer from any account cannot make a balance unreadable.
+    /// Parses an amount from the wallet, whose currencies may have up to 18 decimal places. Digits beyond the
+    /// sixth are truncated. Otherwise anyone could make a balance unparsable by sending a tiny amount.
     ///
     /// # Errors
-    /// The text is no decimal number, or too large.
+    /// The string is not a decimal number, or the amount is too large.
     pub fn parse_truncated(text: &str) -> Result<Self, AmountError> {
         let end = text.find('.').map_or(text.len(), |point| point + 1 + usize::from(FRACTION_DIGITS));
         let kept = text.split_at_checked(end).filter(|(_, rest)| rest.bytes().all(|b| b.is_ascii_digit()));
         Self::parse(kept.map_or(text, |(kept, _)| kept))
     }
 
-    /// Reads an amount that can be paid in this currency: above zero, without surplus digits.
+    /// Parses an unsigned amount with no more decimal places than `currency` has. Zero is accepted.
     ///
     /// # Errors
-    /// The text is no such amount.
+    /// The string is malformed, has a sign, or has too many digits.
     pub fn parse_payable(text: &str, currency: Currency) -> Result<Self, AmountError> {
         if !text.bytes().next().is_some_and(|b| b.is_ascii_digit()) {
             return Err(AmountError::Malformed);
@@ -119,38 +119,38 @@ impl Amount {
         Self::parse(text)
     }
 
-    /// The amount of this many of the currency's smallest units, as in cents.
+    /// Converts from the currency's minor units, such as cents.
     #[must_use]
     pub fn from_minor(units: i64, currency: Currency) -> Self {
         Self::from_units(units, currency.digits())
     }
 
-    /// The number of the currency's smallest units. `None` if the amount is finer, or too large for a
-    /// provider.
+    /// Converts to the currency's minor units. Returns `None` if that would lose precision or overflow.
     #[must_use]
     pub fn to_minor(self, currency: Currency) -> Option<i64> {
         self.to_units(currency.digits())
     }
 
-    /// The amount of this many units with so many digits behind the point, up to six.
+    /// Converts from a scaled integer with `digits` decimal places (at most six).
     #[must_use]
     pub fn from_units(units: i64, digits: usize) -> Self {
         Self(i128::from(units) * unit(digits))
     }
 
-    /// The number of units with so many digits behind the point. `None` if the amount is finer.
+    /// Converts to a scaled integer with `digits` decimal places. Returns `None` if that would lose precision
+    /// or overflow.
     #[must_use]
     pub fn to_units(self, digits: usize) -> Option<i64> {
         if self.0 % unit(digits) == 0 { i64::try_from(self.0 / unit(digits)).ok() } else { None }
     }
 
-    /// The decimal text with at least the currency's digits.
+    /// Formats the amount with at least the currency's number of decimal places.
     #[must_use]
     pub fn to_text(self, currency: Currency) -> String {
         self.text_with(currency.digits())
     }
 
-    /// The decimal text of an amount that stands for each currency, without surplus digits.
+    /// Formats the amount without trailing decimal zeros, for amounts that are not tied to one currency.
     #[must_use]
     pub fn to_plain_text(self) -> String {
         self.text_with(0)
@@ -163,14 +163,14 @@ impl Amount {
         text[..len].trim_end_matches('.').to_owned()
     }
 
-    /// The share `part / whole` of this amount, rounded to the currency's smallest unit. Zero if `whole` is not above
-    /// zero.
+    /// The share `part / whole` of this amount, rounded to the currency's smallest unit. Zero if `whole` is
+    /// not above zero.
     #[must_use]
     pub fn portion(self, part: Self, whole: Self, currency: Currency) -> Self {
         let units = |amount: Self| amount.to_minor(currency).map(i128::from);
         match (units(self), units(part), units(whole)) {
             (Some(amount), Some(part), Some(whole)) if whole > 0 => {
-                // Both factors have at most 63 bits.
+                // The product fits in an `i128`, because each factor has at most 63 bits.
                 let rounded = (amount * part + whole / 2) / whole;
                 i64::try_from(rounded).map_or(Self::ZERO, |units| Self::from_minor(units, currency))
             }
@@ -178,14 +178,15 @@ impl Amount {
         }
     }
 
-    /// Divides the amount in proportion to weights. No unit is lost, unless all weights are zero.
+    /// Splits the amount in proportion to `weights`. The parts add up to the amount exactly, unless all
+    /// weights are zero.
     #[must_use]
     pub fn divide(self, weights: &[Self], currency: Currency) -> Vec<Self> {
         let whole = weights.iter().copied().sum();
         let (mut weighed, mut given) = (Self::ZERO, Self::ZERO);
         let part = |weight: &Self| {
             weighed += *weight;
-            // The difference of two rounded sums: all of them add up to the whole.
+            // Round the running total instead of each part, so that rounding errors do not accumulate.
             let before = std::mem::replace(&mut given, self.portion(weighed, whole, currency));
             given - before
         };

@@ -1,4 +1,4 @@
-//! Points in time, as the database and people write them.
+//! Timestamps, and their string form for the database and for display.
 
 use jiff::Timestamp;
 use std::fmt;
@@ -10,19 +10,19 @@ use std::time::Duration;
 pub struct Time(pub i64);
 
 impl Time {
-    /// This time and a duration.
+    /// This time plus `duration`.
     #[must_use]
     pub fn after(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
     }
 
-    /// This time less a duration, and not before 1970.
+    /// This time minus `duration`, clamped to the Unix epoch.
     #[must_use]
     pub fn before(self, duration: Duration) -> Self {
         Self(self.0.saturating_sub(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)).max(0))
     }
 
-    /// The time that passed since another one; zero if that is later.
+    /// The time elapsed since `earlier`, or zero if `earlier` is later than this time.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         Duration::from_millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or_default())
@@ -41,19 +41,19 @@ impl Time {
         time.to_zoned_datetime(jiff::tz::TimeZone::UTC).date()
     }
 
-    /// Reads what [`fmt::Display`] writes, or another time of RFC 3339.
+    /// Parses an RFC 3339 timestamp, such as the output of [`fmt::Display`].
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         text.parse::<Timestamp>().ok().map(|time| Self(time.as_millisecond()))
     }
 }
 
-/// Where the time comes from. Tests advance it by days.
+/// An injectable clock, so that tests can advance the time by days.
 #[derive(Clone)]
 pub struct TimeSource(Arc<dyn Fn() -> Time + Send + Sync>);
 
 impl TimeSource {
-    /// The source that asks this function.
+    /// Creates a clock that calls `now` for the current time.
     pub fn new(now: impl Fn() -> Time + Send + Sync + 'static) -> Self {
         Self(Arc::new(now))
     }
@@ -71,7 +71,7 @@ impl fmt::Debug for TimeSource {
     }
 }
 
-/// `2026-12-24T09:30:00.123Z`: all of one length, so that the order of the texts is that of the times.
+/// Formats as `2026-12-24T09:30:00.123Z`. The width is fixed, so the strings sort chronologically.
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let time = Timestamp::from_millisecond(self.0).unwrap_or_default();

@@ -16,7 +16,7 @@ const STORED_ERROR_SHARE: f64 = 0.25;
 #[derive(Debug)]
 pub(super) struct RateLimit {
     per_second: i64,
-    /// In thousandths of a request.
+    /// The bucket's used capacity, in thousandths of a request.
     used: i64,
     at: Time,
 }
@@ -37,7 +37,7 @@ impl RateLimit {
     }
 }
 
-/// The key of a request: a bearer token, or the user name of basic authentication (`curl -u KEY:`).
+/// Extracts the API key: a bearer token, or the user name of basic authentication (`curl -u KEY:`).
 fn key_of(headers: &HeaderMap) -> Option<String> {
     let value = headers.get(AUTHORIZATION)?.to_str().ok()?;
     if let Some(token) = http_common::server::bearer_token(headers) {
@@ -98,7 +98,7 @@ pub(super) async fn handle(
     };
     let answer = sandbox.with_provider(|provider| provider.answer(&request));
     if is_answer_lost && answer.status != 500 {
-        // As a proxy answers: without Stripe's error object and headers.
+        // Mimic a proxy's timeout, which has neither Stripe's error object nor its headers.
         return (StatusCode::GATEWAY_TIMEOUT, "the response was lost\n").into_response();
     }
     answer.into_response()

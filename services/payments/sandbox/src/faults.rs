@@ -1,22 +1,23 @@
-//! What goes wrong in the sandbox, and how often.
+//! Random fault injection for the sandbox.
 
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// Shares between 0 and 1.
+/// Fault injection settings. Probabilities range from 0 to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Faults {
-    /// Requests that are not carried out.
+    /// The probability that a request or webhook is dropped.
     pub lose: f64,
-    /// Requests that are carried out, but answered with an error; and webhooks that come twice.
+    /// The probability that a request is executed but gets an error response, or that a webhook is sent
+    /// twice.
     pub repeat: f64,
-    /// Answers and webhooks that come late.
+    /// The probability that a response or webhook is delayed.
     pub delay: f64,
     /// The longest delay.
     pub longest_delay: Duration,
-    /// The seed of all of it.
+    /// The seed of the random number generator.
     pub seed: u64,
 }
 
@@ -33,7 +34,7 @@ impl Dice {
         share > 0.0 && self.0.lock().unwrap_or_else(PoisonError::into_inner).random_bool(share.min(1.0))
     }
 
-    /// Waits, if it is time for a delay.
+    /// Sleeps for a random time, with probability `faults.delay`.
     pub(super) async fn delay(&self, faults: &Faults) {
         if self.happens(faults.delay) {
             let share: f64 = self.0.lock().unwrap_or_else(PoisonError::into_inner).random();

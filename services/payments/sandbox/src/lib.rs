@@ -1,7 +1,8 @@
 //! A simulated payment provider and wallet, for testing without real money.
 //!
-//! The provider follows Stripe's published rules (API version 2024-11-20.acacia) and shares no code with the service's client, so that it
-//! does not share the client's assumptions. Every change is written to a journal, so the process can be killed at any time.
+//! The provider follows Stripe's published rules (API version 2024-11-20.acacia) and shares no code with the
+//! service's client, so that it does not share the client's assumptions. Every change is written to a
+//! journal, so the process can be killed at any time.
 
 #![forbid(unsafe_code)]
 
@@ -39,22 +40,23 @@ pub struct Settings {
     pub key: String,
     /// Where webhooks go.
     pub webhook_url: String,
-    /// The secret that signs them.
+    /// The secret that signs webhooks.
     pub webhook_secret: String,
     /// The provider's rate limit; 0 for none.
     pub requests_per_second: u32,
-    /// When the provider pays the balance out by itself.
+    /// When the provider pays out the balance automatically.
     pub pay_out_schedule: PayOutSchedule,
-    /// What goes wrong.
+    /// The faults to inject.
     pub faults: Faults,
 }
 
-/// A line of the journal. The newest version of each object counts.
+/// A line of the journal. On replay, the latest version of each object wins.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Entry {
     Account(String),
     Transfer(wallet::Transfer),
-    /// All that one request changed at the provider. It is one line, so a kill cannot separate a refund from its idempotency key.
+    /// Everything that one request changed at the provider. A single line makes it atomic, so a crash cannot
+    /// separate a refund from its idempotency key.
     Provider(Vec<Change>),
     /// Journals of version 0.2 have a line for each change.
     #[serde(untagged)]
@@ -96,7 +98,7 @@ impl State {
 
     fn open_journal(&mut self, path: &Path) -> anyhow::Result<()> {
         if let Ok(file) = File::open(path) {
-            // A kill may have cut a line short. Its request was never answered.
+            // Skip lines truncated by a crash. This is safe because their requests never got a response.
             for line in BufReader::new(file).split(b'\n').map_while(Result::ok) {
                 if let Ok(entry) = serde_json::from_slice(&line) {
                     self.apply(entry);
@@ -162,7 +164,8 @@ impl Sandbox {
     }
 }
 
-/// Returns the routes of a sandbox that is served at this address, and the work of its timers.
+/// Creates a sandbox to be served at `address`. Returns its routes and its timer task, which the caller must
+/// spawn.
 ///
 /// # Errors
 /// The journal cannot be used.

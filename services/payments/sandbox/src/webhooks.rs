@@ -5,10 +5,10 @@ use ring::hmac;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Attempts to deliver a webhook.
+/// The maximum number of delivery attempts per webhook.
 const DELIVERIES: u32 = 12;
 
-/// The header `Stripe-Signature`.
+/// Computes the value of the `Stripe-Signature` header.
 fn sign(secret: &str, body: &str, seconds: i64) -> String {
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
     let mut header = format!("t={seconds},v1=");
@@ -18,7 +18,7 @@ fn sign(secret: &str, body: &str, seconds: i64) -> String {
     header
 }
 
-/// Sends a webhook until it is accepted. Some are lost, late or sent twice.
+/// Delivers a webhook with retries. Fault injection may drop, delay or duplicate it.
 pub(super) async fn deliver(sandbox: Sandbox, body: String) {
     let faults = &sandbox.settings.faults;
     if sandbox.dice.happens(faults.lose) {

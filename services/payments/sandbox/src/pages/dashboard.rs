@@ -1,4 +1,5 @@
-//! What happens at the provider without the service: the dashboard, the buyers' banks, and the report.
+//! Pages for provider activity that the payment service does not initiate: dashboard actions, disputes by
+//! buyers' banks, and the settlement report.
 
 use super::{error_page, escape, page};
 use crate::Sandbox;
@@ -119,7 +120,7 @@ fn choice<'a>(params: &'a Params, choices: &[&str]) -> Result<&'a str, ApiError>
     params.required("result")
 }
 
-/// Another program with the same account at the provider opens a session, and its buyer completes it.
+/// Simulates another program that shares the provider account: opens a checkout session and completes it.
 fn foreign_session(provider: &mut Provider, params: &Params) -> Result<Value, ApiError> {
     let mode = params.one_of("result", &["payment", "setup"])?.unwrap_or("payment");
     let mut fields = vec![("mode", mode), ("success_url", "https://other.example/done")];
@@ -178,7 +179,8 @@ fn act(provider: &mut Provider, action: &str, params: &Params) -> Result<Value, 
     }
 }
 
-/// A browser returns to its page. A program that accepts JSON gets the object, or the error, as the API has it.
+/// Responds to a form submission. A browser is redirected to `page`; a client that accepts JSON gets the
+/// object or error in the API's format.
 fn outcome(result: Result<Value, ApiError>, headers: &HeaderMap, page: &str) -> Response {
     match result {
         _ if headers.get(ACCEPT).is_some_and(|value| value == "application/json") => {

@@ -29,7 +29,7 @@ fn page(title: &str, content: &str) -> Response {
     .into_response()
 }
 
-/// An unknown id is 404. Anything else conflicts with the state, or is malformed.
+/// Renders an error page, with status 404 for an unknown id and 409 for a conflicting or malformed request.
 fn error_page(error: &ApiError) -> Response {
     let status = if error.status == 404 { StatusCode::NOT_FOUND } else { StatusCode::CONFLICT };
     (status, page("Sandbox", &format!("<p>{}</p>", escape(&error.message)))).into_response()

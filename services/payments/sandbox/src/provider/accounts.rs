@@ -58,7 +58,7 @@ pub(crate) struct AccountLink {
     is_submitted: bool,
 }
 
-/// What a visitor of an onboarding link gets.
+/// The result of opening an onboarding link.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Onboarding {
     Form { account: String },
@@ -105,7 +105,7 @@ impl Provider {
     pub(super) fn create_account_link(&mut self, params: &Params) -> ApiResult {
         params.check(LINK_PARAMETERS)?;
         params.required("type")?;
-        // Express accounts have no `account_update`.
+        // Express accounts do not support links of type `account_update`.
         params.one_of("type", &["account_onboarding"])?;
         params.check_url("refresh_url")?;
         params.check_url("return_url")?;
@@ -131,7 +131,7 @@ impl Provider {
         self.links.get(id).cloned().ok_or_else(|| ApiError::not_found("account link", id))
     }
 
-    /// A link opens once. After that, or too late, it leads to its `refresh_url`.
+    /// Opens a single-use onboarding link. A used or expired link redirects to its `refresh_url`.
     pub(crate) fn open_link(&mut self, id: &str) -> ApiResult<Onboarding> {
         let link = self.link(id)?;
         if link.is_opened || link.expires_at <= self.seconds() {
@@ -142,7 +142,8 @@ impl Provider {
         Ok(Onboarding::Form { account })
     }
 
-    /// Completes onboarding, and returns where the seller goes next. A form that was opened in time does not expire.
+    /// Completes onboarding, and returns where the seller goes next. A form that was opened in time does not
+    /// expire.
     pub(crate) fn submit_link(&mut self, id: &str) -> ApiResult<String> {
         let link = self.link(id)?;
         if link.is_submitted || (!link.is_opened && link.expires_at <= self.seconds()) {

@@ -1,6 +1,6 @@
-//! The platform's balance: one book of transactions, from which the API and the report are both made.
+//! The platform's balance: a single list of transactions that backs both the API and the settlement report.
 //!
-//! Each currency has a balance for each type of source. The money of a payment is pending until its `available_on`.
+//! There is one balance per currency and source type. A payment's money is pending until its `available_on`.
 
 use super::params::listed;
 use super::terms::Rate;
@@ -73,7 +73,7 @@ pub(crate) struct Transaction {
     currency: String,
     created: i64,
     payment: Option<String>,
-    /// Without one it is the default.
+    /// The source balance. `None` means the default, `card`.
     source_type: Option<String>,
     available_on: Option<i64>,
     /// The amount and the currency before a conversion, and its rate.
@@ -83,7 +83,7 @@ listed!(Transaction);
 
 impl Transaction {
     pub(super) fn new(category: Category, source: &str, amount: i64, currency: &str, created: i64) -> Self {
-        // Money that comes back has the same source as when it left.
+        // A return of money has the same `source` as the original transaction, so its id needs a suffix.
         let is_second = matches!(
             category,
             Category::RefundFailure | Category::DisputeReversal | Category::PayoutReversal
@@ -127,7 +127,7 @@ impl Transaction {
         Self { amount: rate.convert(self.amount), currency: rate.to.clone(), original, ..self }
     }
 
-    /// Its currency and source type.
+    /// The key of the balance that this transaction affects: its currency and source type.
     fn balance(&self) -> (String, String) {
         (self.currency.clone(), self.source_type.as_deref().unwrap_or(SOURCE_TYPES[0]).to_owned())
     }
@@ -149,11 +149,11 @@ impl Transaction {
 pub(crate) struct Book {
     transactions: Vec<Transaction>,
     positions: BTreeMap<String, usize>,
-    /// The positions of each payment's transactions.
+    /// Indexes into `transactions`, by payment id.
     by_payment: BTreeMap<String, Vec<usize>>,
-    /// By currency and source type, with what is pending.
+    /// The net total per currency and source type, including pending money.
     totals: BTreeMap<(String, String), i64>,
-    /// When transactions that were pending become available, and their positions.
+    /// Transactions that start out pending, as (`available_on`, index into `transactions`).
     delayed: BTreeSet<(i64, usize)>,
 }
 
@@ -209,7 +209,7 @@ impl Book {
         balances
     }
 
-    /// Checks the balance that a transfer or payout names.
+    /// Checks that the source balance selected by a transfer's or payout's `params` has `amount` available.
     pub(super) fn check_available(
         &self,
         amount: i64,
@@ -251,7 +251,8 @@ impl Book {
 }
 
 impl Provider {
-    /// Adds `amount` to the balance in `currency`: a top-up from the platform's bank, or below zero an adjustment by the provider.
+    /// Adds `amount` to the balance in `currency`: a top-up from the platform's bank, or below zero an
+    /// adjustment by the provider.
     pub(crate) fn adjust_balance(&mut self, params: &Params) -> ApiResult {
         let code = currencies::currency(params, "currency")?;
         let amount =

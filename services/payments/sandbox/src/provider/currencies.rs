@@ -1,20 +1,21 @@
-//! How Stripe counts each currency, after <https://docs.stripe.com/currencies>. It differs from ISO 4217 in places.
+//! Stripe's currency rules, following <https://docs.stripe.com/currencies>. They differ from ISO 4217 in
+//! places.
 
 use super::{ApiError, ApiResult, Params};
 use payments_values::money::{Amount, Currency};
 
 const ZERO_DECIMAL: [&str; 15] =
     ["bif", "clp", "djf", "gnf", "jpy", "kmf", "krw", "mga", "pyg", "rwf", "vnd", "vuv", "xaf", "xof", "xpf"];
-/// The last digit of their amounts must be 0.
+/// Currencies with three decimal places, of which the last must be 0.
 const THREE_DECIMAL: [&str; 5] = ["bhd", "jod", "kwd", "omr", "tnd"];
-/// These have no fractions, but are written with two decimals.
+/// Currencies that have no fractional units but are represented with two decimal places.
 const WHOLE_UNITS: [&str; 2] = ["isk", "ugx"];
-/// These are paid out in whole units only.
+/// Currencies that are paid out in whole units only.
 const WHOLE_UNIT_PAY_OUTS: [&str; 2] = ["huf", "twd"];
-/// Currencies of ISO 4217 that Stripe does not have.
+/// ISO 4217 currencies that Stripe does not support.
 const UNSUPPORTED: [&str; 9] = ["clf", "cup", "iqd", "irr", "kpw", "lyd", "sdg", "syp", "uyw"];
 
-/// The currency in a parameter, in small letters.
+/// Validates the currency parameter `name`, and returns it in lower case.
 pub(super) fn currency(params: &Params, name: &str) -> ApiResult<String> {
     let code = params.required(name)?.to_ascii_lowercase();
     if code.len() != 3 || Currency::from_code(&code).is_none() || UNSUPPORTED.contains(&code.as_str()) {
@@ -31,7 +32,7 @@ fn decimals(code: &str) -> usize {
     }
 }
 
-/// Every amount in the currency is a multiple of this.
+/// The currency's granularity in minor units. Every amount must be a multiple of it.
 pub(super) fn step(code: &str) -> i64 {
     match code {
         _ if THREE_DECIMAL.contains(&code) => 10,
@@ -63,7 +64,8 @@ fn minimum_charge(code: &str) -> i64 {
         "mxn" | "thb" => 1000,
         "czk" => 1500,
         "huf" => 17_500,
-        // Stripe converts these at the day's rate, which the sandbox does not have.
+        // For other currencies Stripe derives the minimum from the day's exchange rate, which the sandbox
+        // does not have.
         _ => 1,
     }
 }
@@ -88,13 +90,13 @@ pub(super) fn check_charge(amount: i64, code: &str) -> ApiResult<()> {
     Err(ApiError::rejected(message).with_code(error))
 }
 
-/// An amount in whole units, as reports have it.
+/// Formats minor units as a decimal string in major units, as in Stripe's reports.
 pub(super) fn decimal_text(units: i64, code: &str) -> String {
     let amount = Amount::from_units(units, decimals(code));
     Currency::from_code(code).map_or_else(|| amount.to_plain_text(), |currency| amount.to_text(currency))
 }
 
-/// An amount with its currency, for people.
+/// Formats an amount with its currency code, for display.
 pub(crate) fn amount_text(units: i64, code: &str) -> String {
     format!("{} {}", decimal_text(units, code), code.to_ascii_uppercase())
 }

@@ -1,4 +1,5 @@
-//! Disputes. The amount and a fee are withdrawn at once; winning returns the amount or a part of it, but not the fee.
+//! Disputes. The amount and a fee are withdrawn at once; winning returns the amount or a part of it, but not
+//! the fee.
 
 use super::balance::{Category, Transaction};
 use super::params::listed;
@@ -8,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 const EVIDENCE_DAYS: i64 = 7;
-/// In the smallest unit.
+/// The dispute fee, in minor units.
 const FEE: i64 = 1500;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -19,9 +20,10 @@ pub(crate) struct Dispute {
     currency: String,
     created: i64,
     status: String,
-    /// Old journals lack it. Their won disputes returned the fee, and the service has booked that.
+    /// When the dispute was closed. Absent in old journals, where winning also returned the fee. Replay keeps
+    /// that behaviour, because the service has already booked it.
     closed_at: Option<i64>,
-    /// What a won dispute returns, if that is not all.
+    /// The amount returned when the dispute was won. `None` means the full amount.
     returned: Option<i64>,
     rate: Option<Rate>,
     source_type: Option<String>,
@@ -91,7 +93,7 @@ impl Provider {
         object
     }
 
-    /// The buyer's bank takes back this amount, or the whole charge, even if a part of it was refunded.
+    /// Opens a dispute for `amount`. The default is the whole charge, even if part of it was refunded.
     pub(crate) fn open_dispute(&mut self, id: &str, amount: Option<i64>) -> ApiResult {
         let session = self.payment(id).filter(|session| session.is_paid());
         let session = session.ok_or_else(|| ApiError::not_found("payment", id))?;

@@ -93,7 +93,7 @@ impl ApiError {
         Self { kind: "api_error", should_retry: Some(true), ..Self::new(503, "The API is unavailable.") }
     }
 
-    /// The request may or may not have had its effect.
+    /// A 500 error, after which the request may or may not have taken effect.
     pub(super) fn internal() -> Self {
         Self { kind: "api_error", ..Self::new(500, "An unknown error occurred.") }
     }

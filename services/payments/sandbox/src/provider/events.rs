@@ -1,4 +1,4 @@
-//! Events: what webhooks deliver and `/v1/events` lists. Each has its object as it was at that time.
+//! The events that webhooks deliver and `/v1/events` lists. Each holds a snapshot of its object.
 
 use super::params::listed;
 use super::{ApiResult, Change, DAY_SECONDS, Params, Provider};
@@ -32,7 +32,7 @@ impl Event {
         event
     }
 
-    /// Whether it has this type, or one of a group such as `refund.*`.
+    /// Whether the event's type matches `pattern`, which may end in a wildcard, as in `refund.*`.
     fn has_type(&self, pattern: &str) -> bool {
         pattern.strip_suffix('*').map_or(self.kind == pattern, |group| self.kind.starts_with(group))
     }

@@ -1,4 +1,5 @@
-//! Idempotency keys: the first result under a key is repeated for a day, whether it was a success or an error.
+//! Idempotency keys: the first result under a key is repeated for a day, whether it was a success or an
+//! error.
 
 use super::{ApiError, ApiResult, Change, DAY_SECONDS, Params, Provider};
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,7 @@ pub(crate) struct Request<'a> {
     pub(crate) path: &'a str,
     pub(crate) params: Params,
     pub(crate) idempotency_key: Option<String>,
-    /// Makes a `POST` that succeeds end with a 500.
+    /// Fault injection: execute the `POST`, but respond with 500 if it succeeds.
     pub(crate) fails_after_work: bool,
 }
 
@@ -56,11 +57,11 @@ impl StoredAnswer {
     }
 }
 
-/// A 500 for the next `POST` to a path.
+/// A 500 error that a tester has scheduled for the next `POST` to `path`.
 #[derive(Debug)]
 pub(crate) struct PlannedError {
     pub(crate) path: String,
-    /// Whether the request has its effect all the same.
+    /// Whether the request takes effect despite the error.
     pub(crate) is_executed: bool,
 }
 
@@ -94,7 +95,7 @@ impl Provider {
     fn execute_with_faults(&mut self, request: &Request<'_>) -> ApiResult {
         if let Some(index) = self.planned_errors.iter().position(|planned| planned.path == request.path) {
             if self.planned_errors.remove(index).is_executed {
-                // The 500 hides the result, whatever it is.
+                // Discard the result, since the client gets a 500 either way.
                 let _ = self.execute(request);
             }
             return Err(ApiError::internal());

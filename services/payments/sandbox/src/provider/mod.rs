@@ -1,4 +1,5 @@
-//! The simulated provider: Stripe's objects and rules. This is a core: time is an input, and changes are its output.
+//! The simulated provider: Stripe's objects and rules. It does no I/O. The caller supplies the time and
+//! collects the changes to journal.
 
 mod accounts;
 mod balance;
@@ -31,12 +32,12 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 const DAY_SECONDS: i64 = 86_400;
-/// Levels of `expand[]`.
+/// The maximum depth of an `expand[]` path.
 const MAX_EXPANSION_DEPTH: usize = 4;
 
 type ApiResult<T = Value> = Result<T, ApiError>;
 
-/// The new version of an object.
+/// A journaled change: the complete new version of one object.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) enum Change {
     Session(Session),
@@ -61,7 +62,8 @@ impl Change {
     }
 }
 
-/// One account at the provider. Ids contain the time, so each map is in the order of creation.
+/// The state of one simulated Stripe account. Ids contain the creation time, so the maps of objects iterate
+/// in creation order.
 #[derive(Debug, Default)]
 pub(super) struct Provider {
     url: String,
@@ -76,14 +78,14 @@ pub(super) struct Provider {
     links: BTreeMap<String, accounts::AccountLink>,
     events: events::Events,
     answers: BTreeMap<String, idempotency::StoredAnswer>,
-    /// When to look at an object again, in seconds, and its id.
+    /// Pending timers, as (due time in Unix seconds, object id).
     timers: BTreeSet<(i64, String)>,
     schedule: PayOutSchedule,
     terms: terms::Terms,
-    /// The faults that a tester has asked for. A restart forgets them.
+    /// Faults that a tester has scheduled. They are not journaled, so a restart clears them.
     pub(super) planned_refund: Option<PlannedRefund>,
     pub(super) planned_errors: Vec<PlannedError>,
-    /// What the journal does not have yet.
+    /// Changes not yet written to the journal.
     changes: Vec<Change>,
 }
 
@@ -92,7 +94,8 @@ impl Provider {
         Self { url, schedule, ..Self::default() }
     }
 
-    /// Stores an object. Balance transactions and timers follow from the objects, so they need no place in the journal.
+    /// Applies a change. Balance transactions and timers are derived from the objects here, so they need not
+    /// be journaled.
     pub(super) fn apply(&mut self, change: Change) {
         match change {
             Change::Session(session) => self.apply_session(session),
@@ -112,7 +115,8 @@ impl Provider {
         }
     }
 
-    /// Stores an object of an old journal, in which each object has the idempotency key that created it.
+    /// Replays a change from an old journal. That format kept the idempotency key on each object, so the
+    /// cached response is rebuilt from it.
     pub(super) fn apply_old(&mut self, change: &Change) {
         let origin = match change {
             Change::Session(it) => Some(("/v1/checkout/sessions", &it.key, &it.form, &it.id, it.created)),
@@ -138,7 +142,7 @@ impl Provider {
         std::mem::take(&mut self.changes)
     }
 
-    /// Sets the time, and does what has become due.
+    /// Advances the clock, and fires the timers and scheduled payouts that are due.
     pub(super) fn advance(&mut self, now: Time) {
         let before = std::mem::replace(&mut self.now, now);
         while self.timers.first().is_some_and(|(due, _)| *due <= now.seconds())
@@ -162,7 +166,7 @@ impl Provider {
         format!("{prefix}_{}{count:06}", self.now.0)
     }
 
-    /// Any object, as the API shows it.
+    /// The API's JSON for the object with this id, whose prefix gives its type.
     pub(super) fn object(&self, id: &str) -> Option<Value> {
         match id.split_once('_')?.0 {
             "cs" => Some(self.sessions.get(id)?.json(&self.url)),
@@ -185,7 +189,7 @@ impl Provider {
         object.ok_or_else(|| ApiError::not_found(name, id))
     }
 
-    /// Replaces the id at a path of `expand[]` by its object.
+    /// Implements `expand[]`: replaces the ids along `path` with their objects.
     fn expand(&self, value: &mut Value, path: &[&str]) {
         if let Some(items) = value.as_array_mut() {
             return items.iter_mut().for_each(|item| self.expand(item, path));

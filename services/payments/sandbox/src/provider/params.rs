@@ -22,7 +22,7 @@ impl<'a> FromIterator<(&'a str, &'a str)> for Params {
 }
 
 impl Params {
-    /// Reads a form. The elements of `name[]` get numbers, so that they do not replace each other.
+    /// Parses a form. Repeated `name[]` fields are given indexes, so that they do not overwrite each other.
     pub(crate) fn parse(form: &str) -> Self {
         let numbered = |(index, (name, value)): (usize, (String, String))| match name.strip_suffix("[]") {
             Some(array) => (format!("{array}[{index}]"), value),
@@ -31,7 +31,7 @@ impl Params {
         Self(form_urlencoded::parse(form.as_bytes()).into_owned().enumerate().map(numbered).collect())
     }
 
-    /// A value. An empty one counts as absent.
+    /// The value of a parameter. An empty value counts as absent.
     pub(crate) fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
@@ -101,7 +101,8 @@ impl Params {
         Err(ApiError::invalid(name, format!("Invalid string: must be at most {max_chars} characters")))
     }
 
-    /// Rejects parameters that the endpoint does not have, and values beyond the general limits. `known` is separated by spaces.
+    /// Rejects parameters that the endpoint does not have, and values beyond the general limits. `known` is
+    /// separated by spaces.
     pub(super) fn check(&self, known: &str) -> ApiResult<()> {
         for name in self.0.keys() {
             let root = name.split('[').next().unwrap_or_default();
@@ -147,12 +148,13 @@ impl Params {
         self.members(name).next().is_some()
     }
 
-    /// Whether a list's filter is absent or has this value.
+    /// Whether `value` passes the list filter `filter`. An absent filter matches everything.
     pub(super) fn allows(&self, filter: &str, value: Option<&str>) -> bool {
         self.get(filter).is_none_or(|wanted| Some(wanted) == value)
     }
 
-    /// A page of a list. `items` are the oldest first; `filters` names the endpoint's own parameters, which `is_wanted` applies.
+    /// Returns one page of a list. `items` must be ordered oldest first. `filters` names the endpoint's own
+    /// parameters, which `is_wanted` applies.
     pub(super) fn page<'a, T: Listed + 'a>(
         &self,
         filters: &str,
@@ -189,7 +191,7 @@ fn missing(name: &str) -> ApiError {
     ApiError::invalid(name, format!("Missing required param: {name}.")).with_code("parameter_missing")
 }
 
-/// An object that has a list.
+/// An object that a paginated list endpoint can return.
 pub(super) trait Listed {
     fn id(&self) -> &str;
     fn created(&self) -> i64;

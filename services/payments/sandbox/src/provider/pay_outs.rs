@@ -1,7 +1,7 @@
-//! Payouts, which reach only the platform's own banks and cards.
+//! Simulated Stripe payouts, which go only to the platform's own bank accounts and cards.
 //!
-//! The destination decides how one ends: `ba_refused` is rejected, `ba_failed` fails, `ba_returned` is paid and then comes back,
-//! and any other is paid.
+//! The destination selects the outcome: `ba_refused` is rejected, `ba_failed` fails, `ba_returned` is paid
+//! and then returned, and any other is paid.
 
 use super::balance::{Category, Transaction};
 use super::params::listed;
@@ -32,13 +32,13 @@ pub enum PayOutSchedule {
 }
 
 impl PayOutSchedule {
-    /// The number of the period that a time is in.
+    /// The index of the schedule's day, week or month that contains `time`.
     fn period(self, time: Time) -> i64 {
         let day = time.seconds() / DAY_SECONDS;
         match self {
             Self::Manual => 0,
             Self::Daily => day,
-            // Day 0 was a Thursday.
+            // The Unix epoch was a Thursday, so add 3 to make weeks start on Monday.
             Self::Weekly => (day + 3) / 7,
             Self::Monthly => i64::from(time.date().year()) * 12 + i64::from(time.date().month()),
         }
@@ -57,7 +57,7 @@ enum Status {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PayOut {
     pub(super) id: String,
-    /// Only in old journals.
+    /// The idempotency key of the creating request. Present only in old journals.
     #[serde(default, skip_serializing)]
     pub(super) key: String,
     pub(super) form: Params,
@@ -168,7 +168,8 @@ impl Provider {
         json!({"object": "list", "data": pay_outs, "has_more": false})
     }
 
-    /// Pays the balance out if a period has ended since `before`, or, after a start, since the last transaction.
+    /// Pays out the balance if a schedule period has ended since `before`. After a restart, the last
+    /// transaction's time is used instead.
     pub(super) fn pay_out_on_schedule(&mut self, before: Time) {
         let before = before.max(self.book.last_change());
         if self.schedule.period(before) < self.schedule.period(self.now) {

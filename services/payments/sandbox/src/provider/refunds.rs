@@ -1,4 +1,4 @@
-//! Refunds. One can fail after it was pending, and also after it has succeeded.
+//! Simulated refunds. A refund can fail while pending, or even after it has succeeded.
 
 use super::balance::{Category, Transaction};
 use super::params::listed;
@@ -14,14 +14,14 @@ const PARAMETERS: &str = "amount charge instructions_email metadata payment_inte
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PlannedRefund {
     Rejected,
-    /// It stays pending until the tester decides.
+    /// The refund stays pending until the tester resolves it.
     Pending,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Refund {
     pub(crate) id: String,
-    /// Only in old journals.
+    /// The idempotency key of the creating request. Present only in old journals.
     #[serde(default, skip_serializing)]
     pub(super) key: String,
     pub(super) form: Params,
@@ -166,7 +166,7 @@ impl Provider {
         })
     }
 
-    /// Ends a refund: it fails for a reason, or succeeds.
+    /// Fails a refund with `failure_reason`, or completes it if that is `None`.
     pub(crate) fn end_refund(&mut self, id: &str, failure_reason: Option<&str>) -> ApiResult {
         let refund = self.refunds.get(id).ok_or_else(|| ApiError::not_found("refund", id))?.clone();
         if refund.failure.is_some() || (!refund.is_pending && failure_reason.is_none()) {
@@ -186,7 +186,7 @@ impl Provider {
     }
 
     pub(super) fn advance_refund(&mut self, id: &str) {
-        // It may have ended before its time.
+        // Ignore the error: the refund may have been resolved before its timer fired.
         let _ = self.end_refund(id, None);
     }
 }

@@ -1,4 +1,5 @@
-//! Checkout Sessions, and the payment intent and charge of each. The three share their id: `cs_X`, `pi_X`, `ch_X`.
+//! Simulated Checkout Sessions, each with its payment intent and charge. The three ids share a suffix:
+//! `cs_X`, `pi_X`, `ch_X`.
 
 use super::balance::{Category, Transaction};
 use super::params::listed;
@@ -27,14 +28,14 @@ pub(crate) enum PaymentMethod {
     Card,
     DeclinedCard,
     BankTransfer,
-    /// Such as ACH. Its money has a balance of its own.
+    /// A direct debit such as ACH. Its money goes to the separate `bank_account` source balance.
     BankDebit,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Session {
     pub(crate) id: String,
-    /// Only in old journals.
+    /// The idempotency key of the creating request. Present only in old journals.
     #[serde(default, skip_serializing)]
     pub(super) key: String,
     pub(crate) form: Params,
@@ -48,7 +49,7 @@ pub(crate) struct Session {
     paid_at: Option<i64>,
     #[serde(default)]
     is_debit: bool,
-    /// How long its money is pending.
+    /// How long the payment stays pending in the platform's balance.
     #[serde(default)]
     pending_seconds: i64,
     pub(super) rate: Option<Rate>,
@@ -87,7 +88,7 @@ impl Session {
         self.payment_status == "paid"
     }
 
-    /// Whether it saves a card, and takes no money.
+    /// Whether the session is in `setup` mode, which saves a card without charging it.
     pub(crate) fn is_setup(&self) -> bool {
         self.form.get("mode") == Some("setup")
     }
@@ -112,7 +113,7 @@ impl Session {
         self.id.replace("cs_", "ch_")
     }
 
-    /// A payment does not inherit the metadata of its session.
+    /// The metadata of the payment intent and charge. They do not inherit the session's own metadata.
     fn payment_metadata(&self) -> Value {
         self.form.object("payment_intent_data[metadata]")
     }
@@ -144,7 +145,7 @@ impl Session {
         })
     }
 
-    /// The balance that its payment, refunds and disputes change.
+    /// The source balance for this session's payment, refunds and disputes. `None` means the default.
     pub(super) fn source_type(&self) -> Option<&'static str> {
         self.is_debit.then_some("bank_account")
     }
@@ -273,7 +274,7 @@ impl Provider {
         Ok(self.change_session(session, "checkout.session.expired"))
     }
 
-    /// The buyer submits the hosted page.
+    /// Simulates the buyer submitting the checkout page with `method`.
     pub(crate) fn pay(&mut self, id: &str, method: PaymentMethod) -> ApiResult {
         let mut session = self.open_session(id)?;
         session.is_debit = method == PaymentMethod::BankDebit;
@@ -296,7 +297,7 @@ impl Provider {
         Ok(self.change_session(session, "checkout.session.completed"))
     }
 
-    /// Each declined attempt is a charge of its own.
+    /// Emits `charge.failed`. Each declined attempt is a separate charge with its own id.
     fn decline(&mut self, session: &Session) {
         let mut charge = self.charge_json(session);
         charge["id"] = format!("{}_{}", session.charge_id(), self.now.0).into();

@@ -1,4 +1,5 @@
-//! The platform's terms, which a tester sets: how long new money is pending, and which currencies are converted.
+//! The platform's terms, which a tester sets: how long new money is pending, and which currencies are
+//! converted.
 
 use super::{ApiError, ApiResult, Change, DAY_SECONDS, Params, Provider, currencies};
 use payments_values::money::Amount;
@@ -13,12 +14,12 @@ const MILLION: i64 = 1_000_000;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Rate {
     pub(super) to: String,
-    /// Smallest units of the balance for a million of the payment.
+    /// Minor units of the target currency per million minor units of the payment's currency.
     millionths: i64,
 }
 
 impl Rate {
-    /// Rounds to the nearest step, a half away from zero.
+    /// Converts an amount, rounding half away from zero to the target currency's granularity.
     pub(super) fn convert(&self, amount: i64) -> i64 {
         let step = currencies::step(&self.to);
         let (exact, unit) =
@@ -36,7 +37,7 @@ impl Rate {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Terms {
     pub(super) pending_seconds: i64,
-    /// By the currency of the payment. Other currencies have balances of their own.
+    /// Conversion rates by payment currency. A currency without a rate is kept in its own balance.
     pub(super) rates: BTreeMap<String, Rate>,
 }
 
@@ -47,7 +48,7 @@ impl Provider {
         Ok(object)
     }
 
-    /// The money of later payments is pending for `seconds`.
+    /// Sets how many `seconds` the money of future payments stays pending.
     pub(crate) fn set_pending(&mut self, params: &Params) -> ApiResult {
         let seconds = params
             .integer("seconds")?
@@ -57,7 +58,8 @@ impl Provider {
         self.change_terms(Terms { pending_seconds, ..self.terms.clone() })
     }
 
-    /// Later payments, refunds and disputes in the currency `from` are converted into `to`, at `rate` between their smallest units.
+    /// Later payments, refunds and disputes in the currency `from` are converted into `to`, at `rate` between
+    /// their smallest units.
     pub(crate) fn set_rate(&mut self, params: &Params) -> ApiResult {
         let (from, to) = (currencies::currency(params, "from")?, currencies::currency(params, "to")?);
         let millionths = Amount::parse(params.required("rate")?).ok().and_then(|rate| rate.to_units(6));

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 const PARAMETERS: &str = "amount currency description destination metadata source_type transfer_group";
 const REVERSAL_PARAMETERS: &str = "amount description metadata refund_application_fee";
-/// A transfer shows only its newest reversals.
+/// How many of its newest reversals a transfer object embeds.
 const EMBEDDED_REVERSALS: usize = 10;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -32,7 +32,7 @@ pub(crate) struct Transfer {
 listed!(Transfer);
 
 impl Transfer {
-    /// What was not reversed.
+    /// The amount that has not been reversed.
     pub(crate) fn remainder(&self) -> i64 {
         self.amount - self.reversals.iter().map(|reversal| reversal.amount).sum::<i64>()
     }

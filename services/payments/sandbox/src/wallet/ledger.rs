@@ -1,11 +1,11 @@
-//! The accounts and transfers of the sandbox's wallet. Each `transaction_id` counts once.
+//! The accounts and transfers of the sandbox's wallet. Transfers are idempotent on `transaction_id`.
 
 use payments_values::money::Amount;
 use payments_values::time::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Whether an account may go below zero, as an operator would set the service's accounts up.
+/// Whether an account may be overdrawn. This mirrors how an operator would set up the service's accounts.
 pub(super) fn has_overdraft(account: &str) -> bool {
     account.starts_with("clearing-") || (account.starts_with("payments-") && account != "payments-held")
 }
@@ -26,9 +26,9 @@ pub(crate) struct Transfer {
     pub(super) to: String,
     pub(super) amount: String,
     pub(super) currency: String,
-    /// A refusal uses the id up too.
+    /// The error code, if the transfer was rejected. A rejection also consumes the id.
     pub(super) refusal: Option<String>,
-    /// What was available, if the transfer asked for no more than that.
+    /// The amount actually moved by an `up_to_available` transfer.
     #[serde(default)]
     pub(super) moved: Option<String>,
     /// Accounts and amounts of a transfer with several legs; `from`, `to` and `amount` are empty.
@@ -58,7 +58,8 @@ impl Transfer {
         vec![(self.from.clone(), -amount), (self.to.clone(), amount)]
     }
 
-    /// The postings of its latest step, as the real wallet has them: a hold and its void concern only the payer.
+    /// The postings for the transfer's latest state change. As in the real wallet, placing or voiding a hold
+    /// affects only the payer.
     fn postings(&self) -> Vec<Posting> {
         let parts = self.parts();
         let posting = |index: usize, kind, amount, available, withheld| Posting {
@@ -83,7 +84,7 @@ impl Transfer {
         }
     }
 
-    /// Whether another request asks for the same.
+    /// Whether `other` has the same parameters, and so is a retry rather than a reuse of the id.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         (&self.from, &self.to, &self.amount, &self.currency, &self.legs, self.hold.is_some())
             == (&other.from, &other.to, &other.amount, &other.currency, &other.legs, other.hold.is_some())
@@ -124,7 +125,7 @@ pub(super) struct Posting {
     change: Funds,
 }
 
-/// A transfer, a hold, or the end of a hold.
+/// An entry in the wallet's log: a transfer, or a hold being placed, posted, voided or expired.
 #[derive(Debug)]
 pub(super) struct Step {
     pub(super) transaction_id: Option<String>,
@@ -139,11 +140,11 @@ pub(super) struct Step {
 pub(crate) struct Ledger {
     pub(super) accounts: BTreeSet<String>,
     pub(super) transfers: BTreeMap<String, Transfer>,
-    /// By account and currency.
+    /// The balances, keyed by account and currency.
     balances: BTreeMap<(String, String), Funds>,
     /// When holds expire, and their ids.
     timeouts: BTreeSet<(i64, String)>,
-    /// Positions count from 1.
+    /// The history of all steps. A step's position (`seq`) is its index plus 1.
     pub(super) log: Vec<Step>,
 }
 
@@ -152,7 +153,7 @@ impl Ledger {
         self.accounts.insert(account);
     }
 
-    /// Applies a transfer or hold, or the end of a hold.
+    /// Applies a transfer, a new hold, or a hold's post, void or expiry.
     pub(crate) fn apply(&mut self, transfer: Transfer) {
         let id = transfer.transaction_id.clone();
         let mut postings = Vec::new();
@@ -168,7 +169,7 @@ impl Ledger {
         let (transaction_id, hold_id) = match transfer.hold {
             None | Some(Hold::Held) => (Some(id.clone()), None),
             Some(Hold::Expired) => (None, Some(id.clone())),
-            // A web node makes an id for the request that ends a hold.
+            // Like a real web node, generate an id for the request that posts or voids a hold.
             Some(_) => (Some(format!("end-{}", self.log.len())), Some(id.clone())),
         };
         if !postings.is_empty() {
@@ -178,7 +179,7 @@ impl Ledger {
         self.transfers.insert(id, transfer);
     }
 
-    /// The end of the next hold whose timeout has passed.
+    /// Returns the next open hold whose timeout has passed, marked as expired, for the caller to record.
     pub(crate) fn next_expiry(&mut self, now: Time) -> Option<Transfer> {
         while self.timeouts.first()?.0 <= now.0 {
             let (_, id) = self.timeouts.pop_first()?;
@@ -189,7 +190,7 @@ impl Ledger {
         None
     }
 
-    /// The funds of an account in each currency, now or after a position.
+    /// An account's funds per currency, either current or as of a log position.
     pub(super) fn funds(&self, account: &str, position: Option<usize>) -> BTreeMap<&str, Funds> {
         let Some(position) = position else {
             let own = self.balances.iter().filter(|((name, _), _)| name == account);

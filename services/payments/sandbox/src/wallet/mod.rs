@@ -116,7 +116,7 @@ async fn show_transfer(State(sandbox): State<Sandbox>, Path(id): Path<String>) -
     answer(&json!({"transaction_id": id, "status": known.status(), "time": known.at, "legs": legs}))
 }
 
-/// Does a request once, and lets some of them get lost.
+/// Executes a transfer or hold idempotently, with injected delays and lost requests or responses.
 async fn execute(sandbox: &Sandbox, read: impl FnOnce(&Value) -> Option<Transfer>, body: &str) -> Response {
     let faults = &sandbox.settings.faults;
     sandbox.dice.delay(faults).await;
@@ -145,7 +145,7 @@ async fn execute(sandbox: &Sandbox, read: impl FnOnce(&Value) -> Option<Transfer
     match &done.refusal {
         _ if !done.is_same(&wanted) => problem(StatusCode::UNPROCESSABLE_ENTITY, "transactionIdReused"),
         Some(refusal) => problem(StatusCode::UNPROCESSABLE_ENTITY, refusal),
-        // Done, but the caller does not learn it.
+        // Simulate a lost response: the transfer was executed, but the caller gets a timeout.
         None if sandbox.dice.happens(faults.repeat) => problem(StatusCode::GATEWAY_TIMEOUT, "outcomeUnknown"),
         None => answer(&json!({"Status": "success", "Transaction_id": done.transaction_id})),
     }
@@ -155,7 +155,7 @@ fn text(body: &Value, name: &str) -> String {
     body[name].as_str().unwrap_or_default().to_owned()
 }
 
-/// A transfer between two accounts.
+/// Parses a request for a transfer or hold between two accounts.
 fn read_transfer(body: &Value, hold: Option<Hold>) -> Option<Transfer> {
     let currency = Currency::from_code(&text(body, "currency"))?;
     Amount::parse_payable(&text(body, "amount"), currency).ok()?;
@@ -220,7 +220,8 @@ async fn void_hold(State(sandbox): State<Sandbox>, Path(id): Path<String>) -> Re
     end_hold(&sandbox, &id, Hold::Voided).await
 }
 
-/// A hold ends once.
+/// Posts or voids a hold. Repeating the same action succeeds; a hold that has ended differently is a
+/// conflict.
 async fn end_hold(sandbox: &Sandbox, id: &str, end: Hold) -> Response {
     let faults = &sandbox.settings.faults;
     sandbox.dice.delay(faults).await;

@@ -8,9 +8,9 @@ use sbe::GatewayMessage::{self, ExecutionReport, LogonAccepted, Synchronized};
 use sbe::orders::ExecutionKind;
 use sbe::session::{Heartbeat, Logon, Logout, RejectCode};
 use sbe::{MAX_MESSAGE_LEN, Message};
-use wire::EventData;
 use wire::event::{CancelReason, RejectReason};
 use wire::terms::{CancelOnDisconnect, CancelWhen, Side};
+use wire::{EventData, EventKind, SessionId};
 
 #[test]
 fn a_logon_that_cannot_be_accepted_says_why() {
@@ -55,6 +55,38 @@ fn a_client_gets_every_report_after_the_one_that_it_names_at_any_gateway() {
             executions(peer.ask(&mut harness, &order("b", Side::Buy, 1, 100)))[0].report,
             synchronized.last_report + 1
         );
+    }
+}
+
+#[test]
+fn a_client_that_missed_thousands_of_fills_gets_those_of_the_log() {
+    for gateway in [0, 1] {
+        let mut harness = start();
+        let (peer, position) = Peer::log_on(&mut harness, 0, "CLIENT1");
+        let mut iceberg = order("iceberg", Side::Buy, 50_000, 100);
+        iceberg.terms.display_quantity = wire::Qty(1);
+        peer.ask(&mut harness, &iceberg);
+        harness.break_connection(peer.0);
+        harness.log_on([2]);
+        for sale in 0..8 {
+            harness.order(2, &format!("s{sale}"), 2, 250, "1.00");
+            harness.settle();
+        }
+        let (peer, mut answers) =
+            Peer::connect(&mut harness, gateway, &Logon { last_report: position, ..logon("CLIENT1") });
+        // `settle` does not count binary messages, so it can return between two fetches.
+        harness.run_steps(200);
+        answers.extend(peer.receive(&mut harness));
+        assert!(answers.iter().any(|answer| matches!(answer, Synchronized(end) if end.complete)));
+        let received = answers.iter().filter_map(|answer| match answer {
+            ExecutionReport(report) if report.kind == ExecutionKind::Filled => Some(report.event),
+            _ => None,
+        });
+        let headers = harness.events().map(|event| *event.header());
+        let fills = headers.filter(|it| it.recipient() == SessionId(1) && it.kind == EventKind::Filled as u8);
+        let logged: Vec<_> = fills.map(|header| header.outbound).collect();
+        assert_eq!(logged.len(), 2_000);
+        assert!(received.eq(logged), "gateway {gateway} has sent {} messages", answers.len());
     }
 }
 

@@ -267,6 +267,10 @@ fn a_subscriber_that_would_miss_something_is_logged_out() {
     (0..30).for_each(|nth| session.execute(&order(ALICE, &format!("b{nth}"), Side::Buy, 10, 1_000)));
     let messages = session.client.receive();
     assert!(messages.len() < 12 && messages.last().unwrap().contains("fix.max_unsent"), "{messages:?}");
+    // After its next logon, the member's snapshot includes every order that it has missed.
+    session.client = Client::log_on(Version::Fix44, ROOMY, &session.publisher.books);
+    let snapshot = session.ask("V", &format!("262=a|263=1|264=0|265=1|{EVERYTHING}"));
+    assert_eq!(snapshot, ["W|262=a|55=ACME|268=1|269=0|270=10.00|271=300|346=30|290=1|"]);
 
     // The publishing thread drops its updates in this way when too many wait.
     let mut session = subscribe(ROOMY);

@@ -137,11 +137,11 @@ fn share(headers: &mut HeaderMap, origin: HeaderValue) {
         (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
         (
             header::ACCESS_CONTROL_ALLOW_HEADERS,
-            "authorization, content-type, idempotency-key, first-attempt-day",
+            "authorization, content-type, idempotency-key, first-attempt-day, lockstep-bookmark",
         ),
         (
             header::ACCESS_CONTROL_EXPOSE_HEADERS,
-            "location, retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, lockstep-seq, lockstep-next, trading-day",
+            "location, retry-after, ratelimit-limit, ratelimit-remaining, ratelimit-reset, lockstep-seq, lockstep-next, trading-day, lockstep-bookmark",
         ),
         (header::ACCESS_CONTROL_MAX_AGE, "600"),
     ];

@@ -2,6 +2,7 @@
 
 pub(crate) mod account;
 pub(crate) mod bodies;
+mod bookmark;
 mod csv;
 mod demo;
 mod description;
@@ -44,6 +45,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Extension, Router};
+use bookmark::Bookmark;
 use fields::Fields;
 use http_common::server::Peer;
 use serde::Serialize;
@@ -176,11 +178,20 @@ async fn respond(app: Arc<App>, request: Request, next: Next) -> Response {
 }
 
 /// What the requests pass that need the exchange's state.
-async fn with_state(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
-    match guard::check_current(&app, request.method() == Method::GET).await {
-        Ok(()) => reads::count(State(app), request, next).await,
-        Err(problem) => problem.into_response(),
+async fn with_state(State(app): State<Arc<App>>, request: Request, next: Next) -> Result<Response, Problem> {
+    guard::check_current(&app, request.method() == Method::GET).await?;
+    if !reads::is_read(&request) {
+        return Ok(next.run(request).await);
     }
+    let bookmark = Bookmark::of_request(request.headers())?;
+    if let Some(bookmark) = bookmark {
+        bookmark.check(&app).await?;
+    }
+    let mut response = reads::count(State(Arc::clone(&app)), request, next).await;
+    if response.status().is_success() {
+        Bookmark::add_to(&mut response, &app.state());
+    }
+    Ok(response)
 }
 
 /// Upgrades to a WebSocket (docs/reference/http.md).

@@ -203,7 +203,8 @@ mod tests {
     #[test]
     fn a_slow_reader_needs_bounded_memory_and_gets_a_snapshot() {
         let channel = channel(10 * (UPDATES_KEPT as u64 + 5));
-        assert_eq!(texts(&channel, Some(50)).len(), UPDATES_KEPT);
+        let kept: Vec<_> = (50..).step_by(10).take(UPDATES_KEPT).map(|seq| update(seq, seq + 10)).collect();
+        assert_eq!(texts(&channel, Some(50)), kept);
         assert_eq!(texts(&channel, Some(40)), [format!("snapshot at {}", 10 * (UPDATES_KEPT + 5))]);
     }
 

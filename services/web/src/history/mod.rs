@@ -375,6 +375,32 @@ mod tests {
     }
 
     #[test]
+    fn pages_that_end_at_their_limit_or_after_a_long_search_skip_no_record() {
+        let (dir, bound) = (tempfile::tempdir().unwrap(), MAX_SEARCHED as u64);
+        let view = filled(Some(dir.path().into()), bound + 10).log::<HistoricTrade>(KEY);
+        // In either direction, the search reaches its bound between two matching records.
+        let expected: Vec<_> = (0..20).chain(bound - 10..bound + 10).collect();
+        let is_asked = |record: &HistoricTrade| !(20..bound - 10).contains(&{ record.trade }.0);
+        for (limit, is_forward) in [(7, true), (7, false), (1_000, true), (1_000, false)] {
+            let (mut next, mut found) = (Some(if is_forward { 0 } else { u64::MAX }), Vec::new());
+            while let Some(cursor) = next {
+                let page = if is_forward {
+                    view.page_forward(cursor, limit, Nanos(u64::MAX), &is_asked, &|_, _| false).unwrap()
+                } else {
+                    view.page(cursor, limit, Nanos(0), &is_asked, &|_, _| false).unwrap()
+                };
+                assert!(page.records.len() < expected.len(), "no bound has ended the page");
+                found.extend(page.records.iter().map(|(_, record)| { record.trade }.0));
+                next = page.next;
+            }
+            if !is_forward {
+                found.reverse();
+            }
+            assert_eq!(found, expected, "limit {limit}, forward: {is_forward}");
+        }
+    }
+
+    #[test]
     fn old_records_can_be_removed_and_the_others_keep_their_numbers() {
         let dir = tempfile::tempdir().unwrap();
         for _restart in 0..2 {

@@ -22,11 +22,14 @@ fn messages(numbers: std::ops::Range<u64>) -> Blocks {
 }
 
 /// A publisher's configuration and its channel, which answers until the guard is dropped.
-fn start_channel(directory: &tempfile::TempDir) -> (Configuration, NodeEntry, FeedChannel, StopOnDrop) {
+fn start_channel(
+    directory: &tempfile::TempDir,
+    has_archive: bool,
+) -> (Configuration, NodeEntry, FeedChannel, StopOnDrop) {
     let plan = LocalPlan { publishers: 1, ..LocalPlan::default() };
     let configuration = Configuration::load(&plan.write(directory.path()).unwrap()).unwrap();
     let node = configuration.node("publisher-1").unwrap().clone();
-    let archive = Some(directory.path().join("feed.itch"));
+    let archive = has_archive.then(|| directory.path().join("feed.itch"));
     let ends =
         ChannelConfig { stream: StreamKind::Market, group: node.feed.unwrap(), bind: node.address, archive };
     let channel = FeedChannel::open(&configuration, &node, &ends).unwrap();
@@ -39,7 +42,7 @@ fn start_channel(directory: &tempfile::TempDir) -> (Configuration, NodeEntry, Fe
 #[test]
 fn messages_that_are_no_longer_in_the_ring_come_from_the_disk() {
     let directory = tempfile::tempdir().unwrap();
-    let (configuration, node, mut channel, _stop) = start_channel(&directory);
+    let (configuration, node, mut channel, _stop) = start_channel(&directory, true);
     // Some thousands more than the ring holds. The first of them were never multicast.
     let (clock, all) = (Clock::start(), 75_000);
     for from in (1..all).step_by(1_000) {
@@ -51,12 +54,28 @@ fn messages_that_are_no_longer_in_the_ring_come_from_the_disk() {
 }
 
 #[test]
+fn a_feed_without_a_file_repeats_its_ring_and_hides_no_older_gap() {
+    let directory = tempfile::tempdir().unwrap();
+    let (configuration, node, mut channel, _stop) = start_channel(&directory, false);
+    let (clock, all, ring) = (Clock::start(), 70_000, 1 << 16);
+    for from in (1..all).step_by(1_000) {
+        channel.publish(&messages(from..from + 1_000), 1, clock.now()).unwrap();
+    }
+    channel.unmute();
+    let oldest = all + 1 - ring;
+    let [beyond, within] =
+        [oldest - 1, oldest].map(|from| FeedListener::open(&configuration, &node, FeedKind::Orders, from));
+    assert!(within.receive(ring) == messages(oldest..all + 1).bytes());
+    assert_eq!(beyond.count(), 0, "this consumer needs a snapshot");
+}
+
+#[test]
 fn wireshark_recognises_moldudp64_without_errors() {
     if !testing::skip::has("tshark (apt-get install tshark)", "tshark", &["--version"]) {
         return;
     }
     let directory = tempfile::tempdir().unwrap();
-    let (_, node, mut channel, _stop) = start_channel(&directory);
+    let (_, node, mut channel, _stop) = start_channel(&directory, true);
     let group = node.feed.unwrap();
     let mut hears = DatagramSocket::join(group, &SocketOptions::LOOPBACK).unwrap();
     channel.unmute();

@@ -4,6 +4,7 @@ use crate::support::hosts::Hosts;
 use crate::support::wallet::{WalletKey, dollars, terms};
 use crate::support::web::{HttpClient, Response, WebSocketClient};
 use crate::web_api::{buy, code};
+use crate::web_bots::{list, next_message};
 use crate::webhooks::{Receiver, SECRET};
 use node::Clock;
 use serde_json::{Value, json};
@@ -45,6 +46,21 @@ fn first_message(key: &WalletKey, channel: &str, after: &Value, history: &Value)
     stream.receive_until(|message| message["error"]["code"] != "notCurrent")
 }
 
+/// Checks that the channel `postings` delivers exactly these transfers to an account, in several messages.
+fn assert_channel_has(key: &WalletKey, after: &Value, account: &str, transfers: &[String]) {
+    let mut stream = WebSocketClient::open(key.client.address);
+    stream.send(&json!({ "subscribe": "postings", "token": key.client.token, "after": after }));
+    let (mut seen, mut received) = (after.clone(), Vec::<String>::new());
+    while received.len() < transfers.len() {
+        let update = next_message(&mut stream);
+        assert_eq!(std::mem::replace(&mut seen, update["seq"].clone()), update["after"]);
+        let own = list(&update, "postings").iter().filter(|posting| posting["account"] == account);
+        assert!(own.clone().count() < transfers.len(), "the transfers do not fit one message");
+        received.extend(own.map(|posting| posting["transaction_id"].as_str().unwrap().to_owned()));
+    }
+    assert_eq!(received, transfers);
+}
+
 #[test]
 fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_answered() {
     let (receiver, address) = Receiver::start();
@@ -68,7 +84,9 @@ fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_ans
     let paid = pay(&key, "old-invoice", "shop", 250);
     pay(&key, "gift", "idle", 50);
     key.write("/holds", &terms("deposit", &treasury(&key), "landlord", 900));
-    (0..200).for_each(|nth| _ = pay(&key, &format!("other-{nth}"), "other", 1));
+    let others: Vec<_> = (0..200).map(|nth| format!("other-{nth}")).collect();
+    others.iter().for_each(|id| _ = pay(&key, id, "other", 1));
+    assert_channel_has(&key, &paid["seq"], "other", &others);
     hosts.stop_all();
 
     (0..=1).for_each(|host| hosts.set_clock(host, 0));
@@ -113,15 +131,52 @@ fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_ans
     assert!(receiver.attempts().iter().any(|attempt| attempt.body["type"] == "wallet.history_removed"));
 }
 
+/// A bookmark that covers everything that was answered so far.
+fn bookmark(key: &WalletKey) -> String {
+    key.get("/accounts/shop/history?consistent=true").header("lockstep-bookmark").unwrap().to_owned()
+}
+
+/// Checks each list with a bookmark that has survived a restore, and with one that the restore has undone.
+fn assert_lists_check_bookmarks(key: &WalletKey, kept: &str, lost: &str) {
+    let get_once = |client: &HttpClient, path: &str, bookmark: &str| {
+        client.try_with_header("GET", path, Some(("Lockstep-Bookmark", bookmark)), "").unwrap()
+    };
+    let public = HttpClient { address: key.client.address, token: None };
+    for (client, path) in [
+        (&key.client, "/v1/order?status=all&after=1"),
+        (&key.client, "/v1/execution?after=1&format=csv"),
+        (&key.client, "/v1/movement?after=1"),
+        (&key.client, "/v1/wallet/accounts/shop/history?before=1000"),
+        (&public, "/v1/marketdata/trades?symbol=AMZN&after=1"),
+    ] {
+        let get = |bookmark: &str| {
+            wait::found(path, || {
+                let response = get_once(client, path, bookmark);
+                (!matches!(response.status, 429 | 503)).then_some(response)
+            })
+        };
+        assert_eq!(code(&get(lost)), (409, "historyLost"), "{path}");
+        assert_eq!(code(&get("17")), (400, "invalidField"), "{path}");
+        let continued = get(kept);
+        assert_eq!((continued.status, continued.header("vary")), (200, Some("lockstep-bookmark")), "{path}");
+        assert_eq!(get(continued.header("lockstep-bookmark").unwrap()).status, 200, "{path}");
+    }
+    // A node must not report a loss when the bookmark comes from a node that is ahead of it.
+    let ahead = format!("0123456789abcdef-1000000-{}", key.clock.now().0 + 3_600 * Nanos::SECOND.0);
+    assert_eq!(code(&get_once(&key.client, "/v1/execution", &ahead)), (503, "notCurrent"));
+}
+
 #[test]
 fn a_position_that_a_restore_has_lost_is_an_error_and_an_earlier_one_continues() {
     let mut hosts = Hosts::with_webs(1, 1, NO_RATE_LIMITS);
     let key = start(&mut hosts);
     key.write("/accounts", &json!({ "account": "shop" }));
     let kept = pay(&key, "kept", "shop", 1)["seq"].clone();
+    let kept_bookmark = bookmark(&key);
     hosts.settle();
     hosts.console("backup --to copy");
     let lost = pay(&key, "lost", "shop", 1)["seq"].clone();
+    let lost_bookmark = bookmark(&key);
     let history = first_message(&key, "postings", &kept, &Value::Null)["history"].clone();
     hosts.stop_all();
     hosts.console("restore --from copy --accept-loss");
@@ -147,6 +202,7 @@ fn a_position_that_a_restore_has_lost_is_an_error_and_an_earlier_one_continues()
     for channel in ["postings", "orders"] {
         assert_eq!(first_message(&key, channel, &lost, &history)["error"]["code"], "historyLost");
     }
+    assert_lists_check_bookmarks(&key, &kept_bookmark, &lost_bookmark);
 }
 
 /// Sends a request of this trading day until it has an outcome.

@@ -3,9 +3,11 @@
 use crate::support::Cluster;
 use crate::support::web::{HttpClient, WebSocketClient};
 use crate::web_api::{Exchange, buy, code, exchange};
+use follower::{EventPosition, Follower, Received, View};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use testing::wait;
+use wire::{Event, EventData};
 
 const HIGH_RATES: &str = "[web]\nmax_rate = 100000\nmax_key_rate = 100000\n";
 
@@ -65,6 +67,59 @@ pub(crate) fn list<'a>(message: &'a Value, name: &str) -> &'a [Value] {
 
 fn ids(records: &[Value]) -> Vec<String> {
     records.iter().map(|record| record["id"].as_str().unwrap().to_owned()).collect()
+}
+
+/// The ids of the trades in the log.
+struct LoggedTrades(BTreeSet<u64>);
+
+impl View for LoggedTrades {
+    type Error = std::convert::Infallible;
+
+    fn handle(&mut self, event: &Event<'_>) -> Result<(), Self::Error> {
+        if let Ok(EventData::Filled(fill)) = event.data() {
+            self.0.insert({ fill.trade }.0);
+        }
+        Ok(())
+    }
+}
+
+/// Checks that the records have the ids of the log's trades, once each and in order.
+fn assert_are_logged_trades(cluster: &Cluster, records: &[Value]) {
+    let mut follower = Follower::new(cluster.cluster.configuration().loggers(), EventPosition::default());
+    let mut logged = LoggedTrades(BTreeSet::new());
+    // The web node may have followed a logger that is ahead of this one.
+    wait::until("the logger has as many trades", || {
+        follower.receive(&mut logged).unwrap() == Received::Quiet && logged.0.len() >= records.len()
+    });
+    assert_eq!(ids(records), logged.0.iter().map(u64::to_string).collect::<Vec<_>>());
+}
+
+/// All records of a list, the oldest first. Each request continues after the field `cursor` of the last record.
+fn read_forward(trader: &HttpClient, path: &str, name: &str, cursor: &str) -> Vec<Value> {
+    let (mut records, mut after) = (Vec::new(), "0".to_owned());
+    loop {
+        let page = trader.get(&format!("{path}&after={after}")).body;
+        let Some(last) = list(&page, name).last() else { return records };
+        after = last[cursor].to_string().replace('"', "");
+        records.extend_from_slice(list(&page, name));
+    }
+}
+
+/// Checks that the candles of a second, read in pages of two, add up the log's trades.
+fn assert_candles_cover_the_log(cluster: &Cluster, trader: &HttpClient) {
+    let trades = read_forward(trader, "/v1/marketdata/trades?symbol=AMZN", "trades", "id");
+    assert_are_logged_trades(cluster, &trades);
+    let volumes = |records: &[Value], field: &str| {
+        let mut by_second = BTreeMap::<u64, u64>::new();
+        for record in records {
+            let volume: u64 = record[field].as_str().unwrap().parse().unwrap();
+            *by_second.entry(record["time"].as_u64().unwrap() / 1_000).or_default() += volume;
+        }
+        by_second
+    };
+    let path = "/v1/marketdata/candles?symbol=AMZN&resolution=1s&limit=2";
+    let candles = read_forward(trader, path, "candles", "time");
+    assert_eq!(volumes(&candles, "volume"), volumes(&trades, "quantity"));
 }
 
 pub(crate) fn operate(cluster: &Cluster, command: &[&str]) {
@@ -210,6 +265,9 @@ fn the_orders_channel_resumes_from_any_position_without_losing_a_fill() {
     cluster.cluster.kill("web-1").unwrap();
     start_web_node(&mut cluster, buyer);
     let updates = resume(&seen, FILLS);
+    let fills: Vec<_> = updates.iter().flat_map(|update| list(update, "executions")).cloned().collect();
+    assert!(updates.len() > 1, "the fills do not fit one message");
+    assert_are_logged_trades(&cluster, &fills);
     let ended = list(&updates[0], "orders").iter().find(|order| order["id"] == cancelled["id"]);
     assert_eq!(ended.unwrap()["status"], "cancelled");
     resume(&updates[0]["seq"], FILLS - list(&updates[0], "executions").len());
@@ -251,15 +309,14 @@ fn the_trades_channel_has_every_trade_of_a_large_order() {
     place_many(&traders[0], &buy("10.00", "1"), ORDERS);
     let mut stream = WebSocketClient::open(traders[0].address);
     stream.send(&json!({ "subscribe": "trades", "symbol": "AMZN" }));
-    let (mut seq, mut trades) = (next_message(&mut stream)["seq"].clone(), BTreeSet::new());
+    let (mut seq, mut trades) = (next_message(&mut stream)["seq"].clone(), Vec::new());
     place(&traders[0], &sell("10.00", &ORDERS.to_string()));
     while trades.len() < ORDERS {
         let update = next_message(&mut stream);
         assert_eq!(std::mem::replace(&mut seq, update["seq"].clone()), update["after"]);
-        for trade in update["trades"].as_array().unwrap() {
-            assert!(trades.insert(trade["id"].to_string()), "{trade} came twice");
-        }
+        trades.extend_from_slice(list(&update, "trades"));
     }
+    assert_are_logged_trades(&cluster, &trades);
     cluster.stop();
 }
 
@@ -346,6 +403,7 @@ fn histories_page_forward() {
     let all = list(&all, "candles");
     assert_eq!(list(&candles("&after=0&limit=2"), "candles"), &all[..2]);
     assert_eq!(list(&candles(&format!("&after={}&limit=1", all[0]["time"])), "candles"), &all[1..2]);
+    assert_candles_cover_the_log(&cluster, trader);
     cluster.stop();
 }
 

@@ -189,6 +189,28 @@ fn the_history_is_read_page_by_page_and_in_the_order_of_the_log() {
 }
 
 #[test]
+fn a_search_of_postings_continues_after_a_full_page_and_after_its_bound() {
+    let (directory, bound) = (tempfile::tempdir().unwrap(), crate::history::MAX_SEARCHED as u64);
+    let (mut history, owner) = (History::in_directory(directory.path().into()), ParticipantId(1));
+    for event in 1..=bound + 10 {
+        history.push(LogKey::Postings(owner), &Posting::blank(Nanos(event), Outbound(event)));
+    }
+    let (statement, always) = (Statement::of(&history, owner, false), Nanos(0)..Nanos(u64::MAX));
+    let expected: Vec<_> = (1..10).chain(bound - 10..=bound + 10).collect();
+    let matches = |posting: &Posting| !(10..bound - 10).contains(&{ posting.event }.0);
+    for limit in [7, 1_000] {
+        let (mut next, mut found) = (Some(Outbound(0)), Vec::new());
+        while let Some(after) = next {
+            let page = statement.search(after, &always, limit, &matches, &|_| true).unwrap();
+            assert!(page.postings.len() < expected.len(), "no bound has ended the page");
+            found.extend(page.postings.iter().map(|posting| { posting.event }.0));
+            next = page.has_more.then_some(page.last);
+        }
+        assert_eq!(found, expected, "limit {limit}");
+    }
+}
+
+#[test]
 fn a_request_is_found_by_its_id_with_the_end_of_its_hold() {
     let directory = tempfile::tempdir().unwrap();
     let mut story = story(300, directory.path());

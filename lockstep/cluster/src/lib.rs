@@ -13,5 +13,5 @@ mod requests;
 pub mod simulation;
 
 pub use commands::main;
-pub use sessions::client::{Client, Error, Publication, Subscription, Ticket};
+pub use sessions::client::{Client, Cursor, Error, Publication, Subscription, Ticket};
 pub use sessions::{Context, MAX_BODY_BYTES, MAX_SESSIONS, Service};

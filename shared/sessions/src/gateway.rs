@@ -1,7 +1,9 @@
 //! The frontend of every service. It keeps no session: a connection only carries messages to the log, and their answers back.
 
+use crate::client::Error;
 use crate::protocol::{self, COMMAND_KIND, Head, Kind, Malformed, MessageReader};
-use crate::publications::{Gone, Publications};
+use crate::publications::{Entry, Missing, Publications};
+use crate::subscriber::{Obstacle, Subscriber};
 use archive::{FetchedReports, SnapshotMetadata};
 use cluster::StreamState;
 use frontend::{
@@ -38,10 +40,14 @@ pub struct ServiceFrontend {
     unanswered: VecDeque<(u64, ConnectionId)>,
     /// The connections with something to send.
     ready: BTreeSet<ConnectionId>,
-    /// The next publication of each connection that follows.
-    followers: BTreeMap<ConnectionId, u64>,
+    /// The position of each connection that follows.
+    followers: BTreeMap<ConnectionId, Subscriber>,
     publications: Publications,
-    /// Publications have arrived in this cycle.
+    /// The number of this gateway's last command whose answer has committed.
+    answered: u64,
+    /// The command number of the last probe for a follower.
+    last_probe: u64,
+    /// Something that followers may be waiting for has arrived in this cycle.
     has_news: bool,
     restrictions: Restrictions,
     is_open: bool,
@@ -68,6 +74,8 @@ impl ServiceFrontend {
             ready: BTreeSet::new(),
             followers: BTreeMap::new(),
             publications: Publications::default(),
+            answered: 0,
+            last_probe: 0,
             restrictions: Restrictions::default(),
             has_news: false,
             is_open: false,
@@ -91,9 +99,10 @@ impl ServiceFrontend {
             connection.heard_at = now;
             let overload = self.commands.admission.overload();
             let answer = if head.kind == Kind::Follow {
-                let next = if head.number == 0 { self.publications.next() } else { head.number };
-                self.followers.insert(id, next);
-                Head::new(Kind::Following, next)
+                let follower = Subscriber::new(head.number, payload, &self.publications);
+                let following = follower.head(Kind::Following);
+                self.followers.insert(id, follower);
+                following
             } else if !head.is_command() {
                 return Err(Malformed::OtherProtocol);
             } else if overload.is_some() || self.restrictions.is_halted {
@@ -136,8 +145,8 @@ impl ServiceFrontend {
         let mut idle = Vec::new();
         for (&id, connection) in &mut self.connections {
             match self.followers.get(&id) {
-                Some(&next) if is_healthy && !connection.is_blocked => {
-                    Head::new(Kind::Following, next).write(&[], &mut connection.unsent);
+                Some(follower) if is_healthy && !connection.is_blocked => {
+                    follower.head(Kind::Following).write(&[], &mut connection.unsent);
                     self.ready.insert(id);
                 }
                 None if now.since(connection.heard_at) >= IDLE_TIMEOUT => idle.push(id),
@@ -148,28 +157,56 @@ impl ServiceFrontend {
     }
 
     /// Returns whether the connection may have more to send in the next cycle.
-    fn send(&mut self, id: ConnectionId, out: Out<'_>) -> bool {
+    fn send(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) -> bool {
+        let is_behind = self.serve_follower(now, id, out);
         let Some(connection) = self.connections.get_mut(&id) else { return false };
-        let mut is_behind = false;
-        if let Some(next) = self.followers.get_mut(&id).filter(|_| !connection.is_blocked) {
-            match self.publications.write(next, &mut connection.unsent) {
-                Ok(None) => is_behind = *next < self.publications.next(),
-                Ok(Some(range)) => out(SessionOutput::Fetch(range, self.last_event)),
-                Err(Gone) => {
-                    let error = format!(
-                        "the loggers do not have publication {next} any more: follow from a later one"
-                    );
-                    self.disconnect(id, Some(&error), out);
-                    return false;
-                }
-            }
-        }
         if connection.unsent.is_empty() {
             return false;
         }
         out(SessionOutput::Transmit(id, &connection.unsent));
         connection.unsent.clear();
         is_behind
+    }
+
+    /// Queues publications if the connection follows, and returns whether more can be queued in the next cycle.
+    fn serve_follower(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) -> bool {
+        let Some(follower) = self.followers.get_mut(&id) else { return false };
+        let Some(connection) = self.connections.get_mut(&id).filter(|it| !it.is_blocked) else {
+            return false;
+        };
+        match follower.write(&self.publications, self.answered, &mut connection.unsent) {
+            Ok(()) => return follower.next < self.publications.next(),
+            Err(Obstacle::Ahead) => self.probe(now, id, out),
+            Err(Obstacle::Lost) => {
+                let text = Error::HistoryLost(follower.next - 1).to_string();
+                follower.head(Kind::Error).write(text.as_bytes(), &mut connection.unsent);
+                self.disconnect(id, None, out);
+            }
+            Err(Obstacle::Missing(number, Missing::NotFetched)) => {
+                if let Some(range) = self.publications.fetch(number) {
+                    out(SessionOutput::Fetch(range, self.last_event));
+                }
+            }
+            Err(Obstacle::Missing(number, Missing::Removed)) => {
+                // Another logger may have it when the client asks again.
+                self.publications.evict(number);
+                let text =
+                    format!("the loggers do not have publication {number} any more: follow from a later one");
+                self.disconnect(id, Some(&text), out);
+            }
+        }
+        false
+    }
+
+    /// Sends a follower's probe once. If no command may be sent now, a later heartbeat leads here again.
+    fn probe(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) {
+        let Some(follower) = self.followers.get_mut(&id).filter(|it| it.probe.is_none()) else { return };
+        if self.commands.admission.overload().is_none() && !self.restrictions.is_halted && !self.is_stopping {
+            // No session has the id 0, so engines of every release answer this without closing anything.
+            self.commands.send_encoded(now, COMMAND_KIND, Head::new(Kind::Close, 0).as_bytes(), out);
+            self.last_probe = self.commands.admission.numbered();
+            follower.probe = Some(self.last_probe);
+        }
     }
 }
 
@@ -220,10 +257,12 @@ impl Frontend for ServiceFrontend {
         let (protocol::EventBody { route, head }, payload) = protocol::read_event(event)?;
         let own = self.commands.instance;
         if head.kind == Kind::Publication {
-            self.publications.push(head.number, payload);
+            self.publications.push(head.number, Entry::new(event, payload));
             self.has_news = true;
         } else if (route.gateway, route.incarnation) == (own.gateway, own.incarnation) {
             self.is_open = true;
+            self.has_news |= self.answered < self.last_probe;
+            self.answered = route.command;
             while let Some(&(command, id)) =
                 self.unanswered.front().filter(|(command, _)| *command <= route.command)
             {
@@ -261,7 +300,7 @@ impl Frontend for ServiceFrontend {
             ready.extend(self.followers.keys());
         }
         let work = ready.len();
-        ready.retain(|id| self.send(*id, out));
+        ready.retain(|id| self.send(now, *id, out));
         self.ready = ready;
         work
     }

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `service` | the trait that users implement |
 //! | `machine`, `table`, `timers` | the service in an engine, with the sessions and timers in its state |
-//! | `gateway`, `publications` | its frontend |
+//! | `gateway`, `publications`, `subscriber` | its frontend |
 //! | `protocol`, `schema` | its messages |
 //! | `client` | its clients, with and without I/O |
 //!
@@ -30,6 +30,7 @@ pub mod protocol;
 mod publications;
 mod schema;
 mod service;
+mod subscriber;
 mod table;
 mod timers;
 

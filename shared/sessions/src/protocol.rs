@@ -32,7 +32,8 @@ pub enum Kind {
     Request = 2,
     /// A client gives up a session.
     Close = 3,
-    /// A client asks for the publications from `number` on; with 0, for new ones.
+    /// A client asks for the publications from `number` on; with 0, for new ones. The optional payload is the
+    /// [`history`](crate::client::Cursor::history) of its cursor, which the gateway checks and then updates in `token`.
     Follow = 4,
     /// The session is open.
     Opened = 16,
@@ -46,7 +47,8 @@ pub enum Kind {
     Done = 20,
     /// The gateway has not passed this copy on. Send it again.
     Busy = 21,
-    /// The message cannot be served. The payload says why, and the connection is closed.
+    /// The message cannot be served. The payload says why, and the connection is closed. `number` is 0, unless it
+    /// repeats a follower's position that the log does not have.
     Error = 22,
     /// The publication with this number.
     Publication = 23,

@@ -1,6 +1,6 @@
 //! What a gateway sends to the clients that follow a service: recent publications from its memory, earlier ones from the loggers.
 
-use crate::protocol::{self, Head, Kind, PUBLICATIONS_PER_SESSION};
+use crate::protocol::{self, PUBLICATIONS_PER_SESSION};
 use archive::{FetchedReports, ReportRange};
 use std::collections::{BTreeMap, VecDeque};
 use wire::{Event, FrameError, ReportSeq, prelude};
@@ -11,29 +11,47 @@ const RECENT: usize = 4_096;
 const PAGE: u64 = 4_096;
 /// The fetches that wait or are kept.
 const MAX_PAGES: usize = 8;
-/// A follower gets so much in one cycle, so that a full socket is noticed in time.
-const MAX_BURST_BYTES: usize = 256 << 10;
 
 const _: () = assert!(PUBLICATIONS_PER_SESSION.is_multiple_of(PAGE));
+
+/// A publication in a gateway's memory.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    /// The log's chain hash at the command that published it, which identifies the whole history up to there.
+    pub(crate) history: u64,
+    pub(crate) body: Box<[u8]>,
+}
+
+impl Entry {
+    pub(crate) fn new(event: &Event<'_>, body: &[u8]) -> Self {
+        let chain = event.header().cause_chain;
+        Self { history: chain.0, body: body.into() }
+    }
+}
 
 /// Publications with consecutive numbers.
 #[derive(Debug, Default)]
 struct Run {
     /// The number of the last one.
     last: u64,
-    bodies: VecDeque<Box<[u8]>>,
+    entries: VecDeque<Entry>,
 }
 
 impl Run {
-    fn get(&self, number: u64) -> Option<&[u8]> {
+    fn get(&self, number: u64) -> Option<&Entry> {
         let back = usize::try_from(self.last.checked_sub(number)?).ok()?;
-        self.bodies.iter().nth_back(back).map(|body| &**body)
+        self.entries.iter().nth_back(back)
     }
 }
 
-/// No logger has this publication any more.
-#[derive(Debug)]
-pub(crate) struct Gone;
+/// Why a publication is not in memory.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Missing {
+    /// The loggers have not been asked for it, or have not answered yet.
+    NotFetched,
+    /// The loggers no longer have it.
+    Removed,
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Publications {
@@ -54,40 +72,33 @@ impl Publications {
         self.recent.last + 1
     }
 
-    pub(crate) fn push(&mut self, number: u64, body: &[u8]) {
+    pub(crate) fn push(&mut self, number: u64, entry: Entry) {
         // Only an engine that was wrong numbers otherwise.
         if number != self.next() {
-            self.recent.bodies.clear();
+            self.recent.entries.clear();
         }
-        if self.recent.bodies.len() == RECENT {
-            self.recent.bodies.pop_front();
+        if self.recent.entries.len() == RECENT {
+            self.recent.entries.pop_front();
         }
-        self.recent.bodies.push_back(body.into());
+        self.recent.entries.push_back(entry);
         self.recent.last = number;
     }
 
-    /// Appends the publications from `next` on that are at hand, and advances it. Returns what to fetch.
-    pub(crate) fn write(&mut self, next: &mut u64, to: &mut Vec<u8>) -> Result<Option<ReportRange>, Gone> {
-        while *next <= self.recent.last && to.len() < MAX_BURST_BYTES {
-            let body = match self.recent.get(*next) {
-                Some(body) => body,
-                None => match self.pages.iter().position(|(first, run)| (*first..=run.last).contains(next)) {
-                    Some(page) if self.pages[page].1.get(*next).is_none() => {
-                        // Another logger may have it when the client asks again.
-                        self.pages.remove(page);
-                        return Err(Gone);
-                    }
-                    Some(page) => self.pages[page].1.get(*next).ok_or(Gone)?,
-                    None => return Ok(self.fetch(*next)),
-                },
-            };
-            Head::new(Kind::Publication, *next).write(body, to);
-            *next += 1;
+    pub(crate) fn get(&self, number: u64) -> Result<&Entry, Missing> {
+        if let Some(entry) = self.recent.get(number) {
+            return Ok(entry);
         }
-        Ok(None)
+        let page = self.pages.iter().find(|(first, run)| (*first..=run.last).contains(&number));
+        page.ok_or(Missing::NotFetched)?.1.get(number).ok_or(Missing::Removed)
     }
 
-    fn fetch(&mut self, number: u64) -> Option<ReportRange> {
+    /// Evicts the pages that cover this publication, so that it is fetched again.
+    pub(crate) fn evict(&mut self, number: u64) {
+        self.pages.retain(|(first, run)| !(*first..=run.last).contains(&number));
+    }
+
+    /// Returns the range to request for this publication, unless it is already requested or too many others are.
+    pub(crate) fn fetch(&mut self, number: u64) -> Option<ReportRange> {
         let first = (number - 1) / PAGE * PAGE + 1;
         if self.fetching.len() == MAX_PAGES || self.fetching.values().any(|(asked, _)| *asked == first) {
             return None;
@@ -105,9 +116,10 @@ impl Publications {
         let mut run = Run { last, ..Run::default() };
         // From the last one back, since a journal may lack its beginning.
         for bytes in prelude::messages(&fetched.events).collect::<Vec<_>>().into_iter().rev() {
-            let (event, body) = protocol::read_event(&Event::read(bytes)?)?;
-            if event.head.number + run.bodies.len() as u64 == last {
-                run.bodies.push_front(body.into());
+            let event = Event::read(bytes)?;
+            let (message, body) = protocol::read_event(&event)?;
+            if message.head.number + run.entries.len() as u64 == last {
+                run.entries.push_front(Entry::new(&event, body));
             }
         }
         if self.pages.len() == MAX_PAGES {

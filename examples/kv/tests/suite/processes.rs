@@ -72,6 +72,11 @@ fn operators_drain_back_up_restore_and_read_the_log() {
     cluster.run("snapshot --patience 60");
     cluster.run("backup --to backup");
     assert_eq!(request(&cluster, "set colour red"), "ok\n");
+    let mut subscription = cluster.client(0).follow_from(1);
+    let [kept, lost] = ["set colour grün", "set colour red"].map(|change| {
+        assert_eq!(subscription.next_within(PATIENCE).unwrap().unwrap().body, change.as_bytes());
+        subscription.cursor()
+    });
     (0..3).for_each(|host| cluster.kill(host));
     cluster.run("restore --from backup --accept-loss");
     assert!(cluster.run("log dump data/logger-1/log").contains(r#""set colour gr\xc3\xbcn""#));
@@ -80,6 +85,12 @@ fn operators_drain_back_up_restore_and_read_the_log() {
     cluster.start_missing();
     assert_eq!(request(&cluster, "get colour"), "value grün\n");
     assert_eq!(cluster.run("follow --from 1 --count 1"), "1 set colour grün\n");
+
+    assert_eq!(subscription.next_within(PATIENCE), Some(Err(Error::HistoryLost(2))));
+    assert_eq!(request(&cluster, "set colour blue"), "ok\n");
+    let next = |cursor| cluster.client(1).resume(cursor).next_within(PATIENCE).unwrap();
+    assert_eq!(next(lost), Err(Error::HistoryLost(2)));
+    assert_eq!(next(kept).unwrap().body, b"set colour blue");
 }
 
 #[test]

@@ -168,7 +168,14 @@ impl<'a, S: Service> Clients<'a, S> {
     }
 
     fn check_publications(&mut self, record: &Record) -> Verdict {
-        while let Some(received) = self.follower.poll().filter(|_| !self.is_after_loss) {
+        while let Some(received) = self.follower.poll() {
+            if self.is_after_loss {
+                // A follower that kept a lost position would reconnect for ever, so it starts again as a program would.
+                if matches!(received, Err(Error::HistoryLost(_))) {
+                    self.follower = Follower::new(0);
+                }
+                continue;
+            }
             let seen = &mut self.history.borrow_mut().publications;
             match (received, record.publications.get(seen.len())) {
                 (Ok(publication), Some(committed)) if publication.body == *committed => {

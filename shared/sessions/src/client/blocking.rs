@@ -1,7 +1,7 @@
 //! The clients that programs use.
 
 use super::socket::Connected;
-use super::{Error, Follower, Publication, Requester, Ticket};
+use super::{Cursor, Error, Follower, Publication, Requester, Ticket};
 use std::time::Duration;
 use wire::Nanos;
 
@@ -65,9 +65,19 @@ impl Client {
     }
 
     /// Follows what the service publishes, from this number on. The first publication has the number 1.
+    ///
+    /// A number beyond the next publication gives [`Error::HistoryLost`]. To continue an earlier subscription, use
+    /// [`Client::resume`], since a number alone can mean another publication after a restore.
     #[must_use]
     pub fn follow_from(&self, number: u64) -> Subscription {
-        Subscription(Connected::new(Follower::new(number.max(1)), self.link.gateways.clone()))
+        self.resume(Cursor { next: number, history: 0 })
+    }
+
+    /// Continues at a [`Subscription::cursor`]. Gives [`Error::HistoryLost`] if a restore has lost a publication before it.
+    #[must_use]
+    pub fn resume(&self, cursor: Cursor) -> Subscription {
+        let follower = Follower::resume(Cursor { next: cursor.next.max(1), ..cursor });
+        Subscription(Connected::new(follower, self.link.gateways.clone()))
     }
 
     /// Follows from now on: it misses nothing that a later request publishes.
@@ -98,6 +108,12 @@ impl Drop for Client {
 pub struct Subscription(Connected<Follower>);
 
 impl Subscription {
+    /// The position after the last publication that was returned. Store it for [`Client::resume`].
+    #[must_use]
+    pub fn cursor(&self) -> Cursor {
+        self.0.core.cursor()
+    }
+
     /// The next publication; `None` if none comes in this time.
     pub fn next_within(&mut self, time: Duration) -> Option<Result<Publication, Error>> {
         let deadline = self.0.clock.now().saturating_add(nanos(time));

@@ -17,14 +17,24 @@ pub struct Publication {
     pub body: Vec<u8>,
 }
 
+/// A position among the publications. Store both fields, because a restored cluster uses the same numbers again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Cursor {
+    /// The number of the next publication.
+    pub next: u64,
+    /// Identifies the log up to the publication before `next`. It is 0 if unknown, as with gateways of 0.3.0.
+    pub history: u64,
+}
+
 /// The publications of one client.
 #[derive(Debug, Default)]
 pub struct Follower {
-    /// 0 until a gateway has named it.
-    next: u64,
+    /// The position after all received publications. Its number is 0 until a gateway has named it.
+    end: Cursor,
     /// `None` without a usable connection.
     reader: Option<MessageReader>,
-    received: VecDeque<Result<Publication, Error>>,
+    /// What has not been polled yet, each with the position before it.
+    received: VecDeque<(Cursor, Result<Publication, Error>)>,
     unsent: Vec<u8>,
     heard_at: Nanos,
 }
@@ -33,18 +43,30 @@ impl Follower {
     /// Follows from this number on; with 0, from the first one after it has connected.
     #[must_use]
     pub fn new(from: u64) -> Self {
-        Self { next: from, ..Self::default() }
+        Self::resume(Cursor { next: from, history: 0 })
+    }
+
+    /// Continues at the cursor of an earlier follower.
+    #[must_use]
+    pub fn resume(cursor: Cursor) -> Self {
+        Self { end: cursor, ..Self::default() }
+    }
+
+    /// The position after the last publication that [`Follower::poll`] has returned.
+    #[must_use]
+    pub fn cursor(&self) -> Cursor {
+        self.received.front().map_or(self.end, |(before, _)| *before)
     }
 
     /// Whether the number of its first publication is known.
     #[must_use]
     pub fn has_begun(&self) -> bool {
-        self.next > 0
+        self.end.next > 0
     }
 
     /// The next publication.
     pub fn poll(&mut self) -> Option<Result<Publication, Error>> {
-        self.received.pop_front()
+        self.received.pop_front().map(|(_, received)| received)
     }
 }
 
@@ -52,7 +74,7 @@ impl ClientCore for Follower {
     fn handle_connected(&mut self, now: Nanos) {
         (self.reader, self.heard_at) = (Some(MessageReader::default()), now);
         self.unsent.clear();
-        Head::new(Kind::Follow, self.next).write(&[], &mut self.unsent);
+        Head::new(Kind::Follow, self.end.next).write(&self.end.history.to_le_bytes(), &mut self.unsent);
     }
 
     fn handle_disconnected(&mut self) {
@@ -67,23 +89,29 @@ impl ClientCore for Follower {
             match reader.poll() {
                 Ok(None) => return,
                 Ok(Some((head, body))) => match head.kind {
-                    Kind::Following if self.next == 0 || self.next == head.number => self.next = head.number,
-                    Kind::Publication if head.number == self.next => {
-                        self.received.push_back(Ok(Publication { number: self.next, body: body.to_vec() }));
-                        self.next += 1;
+                    Kind::Following if self.end.next == 0 || self.end.next == head.number => {
+                        // A gateway of 0.3.0 sends no history, which must not erase a known one.
+                        let history = if head.token == 0 { self.end.history } else { head.token };
+                        self.end = Cursor { next: head.number, history };
                     }
-                    Kind::Error => break String::from_utf8_lossy(body).into_owned(),
+                    Kind::Publication if head.number == self.end.next => {
+                        let publication = Publication { number: head.number, body: body.to_vec() };
+                        self.received.push_back((self.end, Ok(publication)));
+                        self.end = Cursor { next: head.number + 1, history: head.token };
+                    }
+                    Kind::Error if head.number > 0 => break Error::HistoryLost(head.number - 1),
+                    Kind::Error => break Error::Refused(String::from_utf8_lossy(body).into_owned()),
                     kind => {
-                        break format!(
+                        break Error::Refused(format!(
                             "the gateway has sent {kind:?} {} instead of publication {}",
-                            head.number, self.next
-                        );
+                            head.number, self.end.next
+                        ));
                     }
                 },
-                Err(error) => break error.to_string(),
+                Err(error) => break Error::Refused(error.to_string()),
             }
         };
-        self.received.push_back(Err(Error::Refused(error)));
+        self.received.push_back((self.end, Err(error)));
         self.reader = None;
     }
 

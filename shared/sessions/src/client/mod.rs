@@ -7,7 +7,7 @@ mod requester;
 mod socket;
 
 pub use blocking::{Client, Subscription};
-pub use follower::{Follower, Publication};
+pub use follower::{Cursor, Follower, Publication};
 pub use requester::{Requester, Ticket};
 
 use crate::MAX_BODY_BYTES;
@@ -38,6 +38,11 @@ pub enum Error {
     /// A gateway cannot serve a subscription.
     #[error("{0}")]
     Refused(String),
+    /// A subscription continues after the publication with this number, but the log has none or a different one.
+    #[error(
+        "cannot continue after publication {0}: a restore has lost it, or it was never published. Discard what you have derived from the publications, and follow again"
+    )]
+    HistoryLost(u64),
 }
 
 /// A client without I/O. Its driver keeps a connection to one gateway.

@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod following;
+
 use app::{Divergence, EventSink, Machine, Replica};
 use frontend::{ClientEvent, ConnectionId, Frontend, SessionOutput};
 use proptest::prelude::*;
@@ -34,6 +36,7 @@ impl Service for Sum {
         context.reply(self.0.to_string());
         match *body {
             [b'+', id, days] => context.schedule(id.into(), DAY * days.into()),
+            [b'!', ..] => context.publish(&body[1..]),
             [b'-', id] => context.cancel(id.into()),
             _ => {}
         }
@@ -101,7 +104,9 @@ impl Log {
             self.append(COMMAND_KIND, head.as_bytes(), payload).unwrap();
             for bytes in self.replica.events() {
                 let (event, payload) = protocol::read_event(&Event::read_verified(bytes).unwrap()).unwrap();
-                event.head.write(payload, &mut answers);
+                if event.head.kind != Kind::Publication {
+                    event.head.write(payload, &mut answers);
+                }
             }
         }
         answers

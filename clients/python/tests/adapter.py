@@ -59,6 +59,18 @@ class Adapter(unittest.TestCase):
                 self.assertRaises(ccxt.RequestTimeout, adapter_at(node).create_order, **BID, params={"firstAttemptDay": "7"})
                 self.assertEqual(node.seen[0].day, "7")
 
+    def test_only_a_request_that_was_never_in_doubt_moves_to_the_next_day(self):
+        for answers, days in (["drop", "409 tradingDayEnded"], ["7", "7"]), (["409 tradingDayEnded", "drop"], ["7", "8", "8", "8"]):
+            with scripted(*answers, day="7") as node, self.assertRaises(ccxt.NetworkError) as raised:
+                adapter_at(node).create_order(**BID, params={"maxRetriesOnFailure": 2})
+            self.assertEqual(([seen.day for seen in node.seen], raised.exception.first_attempt_day), (days, days[-1]))
+
+    def test_each_unknown_order_of_a_batch_has_its_day(self):
+        with scripted(["504 outcomeUnknown", "409 tradingDayEnded"], "drop", day="7") as node:
+            orders = adapter_at(node).create_orders([BID] * 2)
+        self.assertEqual([order["info"]["firstAttemptDay"] for order in orders], ["7", "8"])
+        self.assertEqual(node.seen[1].items, node.seen[0].items[1:])
+
     def test_a_client_id_names_an_order(self):
         named = {"clientOrderId": "a/b?1"}
         id = exchange.create_order(**BID, params=named)["id"]
@@ -85,7 +97,7 @@ class Adapter(unittest.TestCase):
 
     def test_a_failed_read_of_the_fee_does_not_fail_the_order(self):
         exchange.create_order(**BID)
-        with proxy_to(SETTINGS["urls"]["api"], lambda request: "replace" if request.command == "GET" else None) as proxy:
+        with proxy_to(SETTINGS["urls"]["api"], lambda request: "replace" if request.command == "GET" and request.path != "/v1/time" else None) as proxy:
             self.assertEqual(adapter_at(proxy).create_order(PAIR, "market", "sell", 1)["status"], "closed")
 
     def test_a_forked_worker_has_its_own_connection(self):

@@ -9,6 +9,7 @@ An order's `fee` and a ticker's `quoteVolume` cost further requests. The options
 
 import os
 from contextlib import suppress
+from dataclasses import dataclass
 from decimal import Decimal
 from urllib.parse import quote
 
@@ -32,6 +33,7 @@ from ccxt.base.errors import (
 
 PAGE = 1000
 BATCH = 20
+DAY_ENDED = "tradingDayEnded"
 # A ticker covers 24 hours in steps of five minutes, and the current step.
 TICKER_CANDLES = 24 * 12 + 1
 TIMES_IN_FORCE = {
@@ -41,9 +43,27 @@ TIMES_IN_FORCE = {
 SELF_TRADE = {"NONE": "allow", "EXPIRE_TAKER": "cancelNewest", "EXPIRE_MAKER": "cancelOldest", "EXPIRE_BOTH": "cancelBoth"}
 
 
+class DayEnded(BaseError):
+    """Ends ccxt's retries, which would repeat the same day. `call_dated` decides what the program is told."""
+
+
+@dataclass
+class FirstAttempt:
+    """Travels in a request's params, so that ccxt's own retries (`maxRetriesOnFailure`) name the same day and are counted."""
+
+    day: str | None
+    attempts: int = 0
+
+
 def is_unknown(problem):
     """Whether the request may have been executed despite this problem. A web node sends 503 only before it executes anything."""
-    return (problem["status"] >= 500 and problem["status"] != 503) or problem["code"] in ("requestInProgress", "tradingDayEnded")
+    return (problem["status"] >= 500 and problem["status"] != 503) or problem["code"] in ("requestInProgress", DAY_ENDED)
+
+
+def with_day(result, day):
+    """Adds the day of the first attempt to a batch's result whose outcome is unknown."""
+    is_open = day and "error" in result and is_unknown(result["error"])
+    return result | {"error": result["error"] | {"firstAttemptDay": day}} if is_open else result
 
 
 def stands(trade):
@@ -77,6 +97,8 @@ async def each(records):
 
 class lockstep(Exchange):
     session_pid = os.getpid()
+    #: The latest `Trading-Day` header. It is `None` before the first response, and empty for a server of 0.3.0.
+    trading_day: str | None = None
 
     def describe(self):
         calls = [
@@ -105,7 +127,7 @@ class lockstep(Exchange):
                 "unknownOrder": OrderNotFound, "orderFinished": OrderNotFound,
                 "tooManyRequests": RateLimitExceeded, "exchangeBusy": RateLimitExceeded,
                 "notCurrent": ExchangeNotAvailable, "exchangeUnreachable": ExchangeNotAvailable,
-                "outcomeUnknown": RequestTimeout, "tradingDayEnded": RequestTimeout,
+                "outcomeUnknown": RequestTimeout,
             }},
         })
 
@@ -119,9 +141,41 @@ class lockstep(Exchange):
         public = path == "time" or path.startswith("marketdata/")
         return await self.request(path, "public" if public else "private", method, params or {})
 
+    async def call_dated(self, method, path, params, may_restart=True):
+        """Ids of orders expire with the trading day, so every attempt names the day of the first one, and so does an error."""
+        day = params.get("firstAttemptDay")
+        if not day and method != "GET":
+            if self.trading_day is None:
+                await self.call("GET", "time")
+            day = self.trading_day
+        # If the caller supplies the day, an earlier call has made an attempt.
+        first = FirstAttempt(day or None, 1 if params.get("firstAttemptDay") else 0)
+        try:
+            return await self.call(method, path, {**params, "firstAttemptDay": first}), first
+        except DayEnded as ended:
+            if may_restart and first.attempts == 1:
+                # The only attempt did nothing, and its response has named the new day.
+                return await self.call_dated(method, path, params, may_restart=False)
+            failure = RequestTimeout(str(ended))
+        except BaseError as error:
+            failure = error
+        failure.first_attempt_day = first.day
+        raise failure
+
+    def on_rest_response(self, code, reason, url, method, response_headers, *rest):
+        day = next((value for name, value in response_headers.items() if name.lower() == "trading-day"), "")
+        # A proxy or an overloaded node may omit the header without being an older server.
+        if day or code < 300:
+            self.trading_day = day
+        return super().on_rest_response(code, reason, url, method, response_headers, *rest)
+
     def sign(self, path, api="public", method="GET", params={}, headers=None, body=None):
         url = f"{self.urls['api']}/{self.version}/{self.implode_params(path, params)}"
-        headers = {"First-Attempt-Day": params["firstAttemptDay"]} if params.get("firstAttemptDay") else {}
+        day = params.get("firstAttemptDay")
+        if isinstance(day, FirstAttempt):
+            day.attempts += 1
+            day = day.day
+        headers = {"First-Attempt-Day": day} if day else {}
         params = self.omit(params, [*self.extract_params(path), "firstAttemptDay"])
         if api not in ("public", ["public"]):
             self.check_required_credentials()
@@ -136,6 +190,8 @@ class lockstep(Exchange):
     def handle_errors(self, code, reason, url, method, headers, body, response, request_headers, request_body):
         is_problem = isinstance(response, dict) and {"status", "code", "detail"} <= response.keys()
         is_result = isinstance(response, dict) and code < 300
+        if is_problem and response["code"] == DAY_ENDED:
+            raise DayEnded(f"{self.id} {response['detail']} ({DAY_ENDED})")
         # A proxy may have passed the request on, whatever its own status says.
         if method != "GET" and not is_result and (not is_problem or is_unknown(response)):
             raise RequestTimeout(f"{self.id} {method} {url} may have been executed: {code} {body}")
@@ -348,7 +404,7 @@ class lockstep(Exchange):
 
     async def create_order(self, symbol, type, side, amount, price=None, params={}):
         await self.load_markets()
-        order = await self.call("POST", "order", self.order_request(symbol, type, side, amount, price, params))
+        order, _ = await self.call_dated("POST", "order", self.order_request(symbol, type, side, amount, price, params))
         return await self.order_with_fee(order, self.market(symbol))
 
     async def create_market_order_with_cost(self, symbol, side, cost, params={}):
@@ -366,16 +422,27 @@ class lockstep(Exchange):
                                                order.get("price"), order.get("params", {}))} for order in orders]
         results: list[dict] = []
         for at in range(0, len(places), BATCH):
-            batch = places[at:at + BATCH]
-            try:
-                results += (await self.call("POST", "order/batch", {"requests": batch, **params}))["results"]
-            except BaseError as error:
-                if not results:
-                    raise
-                # Raising would hide the orders that earlier batches have placed.
-                is_rejected = isinstance(error, (AuthenticationError, BadRequest, InvalidOrder, RateLimitExceeded))
-                results += [{"error": {"status": 400 if is_rejected else 504, "code": type(error).__name__, "detail": str(error)}}] * len(batch)
+            results += await self.place_batch(places[at:at + BATCH], params, may_raise=not results)
         return await self.with_fees([self.parse_placement(place["place"], result) for place, result in zip(places, results, strict=True)])
+
+    async def place_batch(self, batch, params, may_raise, may_restart=True):
+        """Returns a result for each request. Raising would hide the orders that earlier batches have placed, so only the first may."""
+        try:
+            answer, first = await self.call_dated("POST", "order/batch", {"requests": batch, **params})
+        except BaseError as error:
+            if may_raise:
+                raise
+            is_rejected = isinstance(error, (AuthenticationError, BadRequest, InvalidOrder, RateLimitExceeded))
+            problem = {"status": 400 if is_rejected else 504, "code": type(error).__name__, "detail": str(error)}
+            return [with_day({"error": problem}, getattr(error, "first_attempt_day", None))] * len(batch)
+        results = [with_day(result, first.day) for result in answer["results"]]
+        late = [at for at, result in enumerate(results) if result.get("error", {}).get("code") == DAY_ENDED]
+        if late and may_restart and first.attempts == 1:
+            # The only attempt of these requests did nothing, so they can begin again on the new day.
+            again = await self.place_batch([batch[at] for at in late], params, may_raise=False, may_restart=False)
+            for at, result in zip(late, again, strict=True):
+                results[at] = result
+        return results
 
     def parse_placement(self, request, result):
         """An order whose outcome is unknown has no status. Its `clientOrderId` lets the program look it up."""
@@ -387,7 +454,8 @@ class lockstep(Exchange):
     async def call_order(self, method, id, params):
         """Names an order by its id or, without one, by the param `clientOrderId`."""
         path, name = ("order/{id}", id) if id or not params.get("clientOrderId") else ("order/byClientOrderId/{id}", params["clientOrderId"])
-        return await self.call(method, path, {"id": quote(str(name), safe=""), **self.omit(params, "clientOrderId")})
+        order, _ = await self.call_dated(method, path, {"id": quote(str(name), safe=""), **self.omit(params, "clientOrderId")})
+        return order
 
     async def edit_order(self, id, symbol, type, side, amount=None, price=None, params={}):
         await self.load_markets()
@@ -405,7 +473,8 @@ class lockstep(Exchange):
     async def cancel_all_orders(self, symbol=None, params={}):
         await self.load_markets()
         request = {"symbol": self.market_id(symbol)} if symbol else {}
-        return [self.safe_order({"info": await self.call("DELETE", "order", {**request, **params})})]
+        cancelled, _ = await self.call_dated("DELETE", "order", {**request, **params})
+        return [self.safe_order({"info": cancelled})]
 
     async def cancel_all_orders_after(self, timeout, params={}):
         return await self.call("POST", "order/cancelAllAfter", {"timeout": timeout, **params})

@@ -185,7 +185,9 @@ impl ClientSessions {
                 }
                 fix::Output::PeerRejected(message) => {
                     let text = message.get(tags::TEXT).unwrap_or_default().escape_ascii();
-                    tracing::warn!(client = core.comp_id, %text, "the client rejected a message of ours");
+                    // The client's application has not seen that message, so operators need its number to reconcile.
+                    let seq = message.u64(tags::REF_SEQ_NUM).ok();
+                    tracing::warn!(client = core.comp_id, seq, %text, "the client rejected a message of ours");
                 }
                 fix::Output::LoggedOut { text } => {
                     let text = text.unwrap_or_default().escape_ascii();

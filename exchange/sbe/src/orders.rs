@@ -148,7 +148,7 @@ records! {
 
     /// A request that may be a retry. Client order ids expire with the trading day, so the engine rejects it with IdUnchecked if a day has ended since its first attempt.
     DatedRequest = 25 {
-        /// A `transact_time` that the client had received before it first sent the request.
+        /// A `transact_time` that the client had received before it first sent the request. The engine derives the trading day from it.
         first_attempt: Nanos,
         /// An order, a cancel, a replace or a mass cancel, with both of its headers.
         encoded_request: Bytes,

@@ -3,10 +3,10 @@
 //! | file | job |
 //! |---|---|
 //! | `service` | the trait that users implement |
-//! | `machine`, `table`, `timers` | the replicated state: the service, client sessions and timers |
-//! | `gateway`, `publications` | the gateway frontend |
-//! | `protocol`, `schema` | the messages |
-//! | `client` | the clients, with and without I/O |
+//! | `machine`, `table`, `timers` | the service in an engine, with the sessions and timers in its state |
+//! | `gateway`, `publications`, `subscriber` | its frontend |
+//! | `protocol`, `schema` | its messages |
+//! | `client` | its clients, with and without I/O |
 //!
 //! # Invariants
 //!
@@ -33,6 +33,7 @@ pub mod protocol;
 mod publications;
 mod schema;
 mod service;
+mod subscriber;
 mod table;
 mod timers;
 

@@ -34,7 +34,8 @@ pub enum Kind {
     Request = 2,
     /// A client closes a session.
     Close = 3,
-    /// A client subscribes to publications starting at `number`, or to new ones only if `number` is 0.
+    /// A client asks for the publications from `number` on; with 0, for new ones. The optional payload is the
+    /// [`history`](crate::client::Cursor::history) of its cursor, which the gateway checks and then updates in `token`.
     Follow = 4,
     /// The session is open.
     Opened = 16,
@@ -48,7 +49,8 @@ pub enum Kind {
     Done = 20,
     /// The gateway did not forward this copy of the message. The client should retry.
     Busy = 21,
-    /// The message cannot be served. The payload says why, and the connection is closed.
+    /// The message cannot be served. The payload says why, and the connection is closed. `number` is 0, unless it
+    /// repeats a follower's position that the log does not have.
     Error = 22,
     /// A publication, whose sequence number is in `number`.
     Publication = 23,

@@ -5,7 +5,7 @@ use crate::{
     MatchingThread, PoisonFile, ReceivingThread, SharedMatcher, SnapshotUploader, StateFetcher,
 };
 use ::node::process::StopOnDrop;
-use ::node::{Duty, Idle, Service, Shutdown, Started, StatusPublisher, StreamPosition, health};
+use ::node::{Duty, Service, Shutdown, Started, StatusPublisher, StreamPosition, Waker, health};
 use anyhow::Context;
 use app::Machine;
 use archive::SnapshotStore;
@@ -54,8 +54,8 @@ impl<M: Machine> Duty for EngineService<M> {
         Duty::position(&self.0)
     }
 
-    fn on_start(&mut self, idle: &Idle) {
-        self.0.on_start(idle);
+    fn on_start(&mut self, waker: &Waker) {
+        self.0.on_start(waker);
     }
 }
 

@@ -7,7 +7,7 @@ use anyhow::Context;
 use archive::{MetadataLoader, ReportFetcher};
 use bus::Multicast;
 use frontend::{ClientConnections, ConnectionLimits};
-use node::{Clock, Duty, Idle, Service, Started, StatusPublisher, StreamPosition, process};
+use node::{Clock, Duty, Service, Started, StatusPublisher, StreamPosition, Waker, process};
 use secrets::TlsIdentity;
 use std::os::fd::RawFd;
 use wire::Nanos;
@@ -140,8 +140,8 @@ impl<F: Frontend> Duty for GatewayService<F> {
         Ok(work)
     }
 
-    fn on_start(&mut self, idle: &Idle) {
-        self.node.frontend_mut().on_start(idle);
+    fn on_start(&mut self, waker: &Waker) {
+        self.node.frontend_mut().on_start(waker);
     }
 
     fn position(&self) -> Option<StreamPosition> {

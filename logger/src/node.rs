@@ -13,6 +13,7 @@ use crate::event_journal::EventJournal;
 use crate::event_sources::EventSources;
 use crate::frame_log::FrameLog;
 use crate::log::{Extent, Log};
+use crate::pending_ack::PendingAck;
 use crate::promise_store::{DurableState, IncarnationEnd, PromiseStore, Unsynced};
 use crate::repair::RepairServer;
 use crate::rival::RivalLeader;
@@ -156,6 +157,10 @@ pub struct LoggerNode<T: Transport, L, V> {
     inbox: Vec<(NodeId, Message)>,
     /// The last acknowledged position.
     acknowledged: Position,
+    /// Set if the syncing thread sends new acknowledgements. This thread then only repeats them.
+    pending_ack: Option<PendingAck>,
+    /// The last position that was offered to the syncing thread.
+    offered: Position,
     next_ack_at: Nanos,
     last_heartbeat: Option<NodeHeartbeat>,
     next_heartbeat_at: Nanos,
@@ -261,6 +266,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             state,
             inbox: Vec::new(),
             acknowledged: Position::GENESIS,
+            pending_ack: None,
+            offered: Position::GENESIS,
             next_ack_at: Nanos(0),
             last_heartbeat: None,
             next_heartbeat_at: Nanos(0),
@@ -294,6 +301,16 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     /// The last acknowledged position; [`Position::GENESIS`] before the first one in this epoch.
     pub fn acknowledged(&self) -> Position {
         self.acknowledged
+    }
+
+    /// Leaves the sending of new acknowledgements to the thread that syncs the log.
+    pub fn delegate_acks(&mut self) -> PendingAck {
+        self.pending_ack.get_or_insert_default().clone()
+    }
+
+    /// The last position whose acknowledgement was offered to the syncing thread.
+    pub(crate) fn offered(&self) -> Position {
+        self.offered
     }
 
     /// The highest position of the log that is known to be committed.
@@ -385,9 +402,9 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         }
         let last = match self.frames.handle_prepare(epoch, nonce) {
             PrepareOutcome::Promised(promise) => {
+                self.withdraw_acks();
                 self.save(|state| state.promise = promise)?;
                 self.repair.reset();
-                self.acknowledged = Position::GENESIS;
                 let last = self.frames.last();
                 tracing::info!(%epoch, sequencer = %from, %last, "promised: frames of earlier epochs are rejected from now on");
                 last
@@ -408,6 +425,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         }
         let Some(listen) = listen else { return Ok(()) };
         let SessionStart { epoch, from: first, promise } = listen;
+        self.withdraw_acks();
         if let Some(promise) = promise {
             self.save(|state| state.promise = promise)?;
         }
@@ -424,7 +442,6 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.frames.subscribe(now, repair);
         self.events.iter_mut().for_each(|events| events.begin_epoch(epoch));
         self.repair.reset();
-        self.acknowledged = Position::GENESIS;
         Ok(())
     }
 
@@ -460,8 +477,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     fn end_incarnation(&mut self, why: IncarnationEnd) -> anyhow::Result<()> {
         let incarnation = self.state.incarnation;
         if incarnation != Incarnation(0) {
+            self.withdraw_acks();
             self.save(|state| state.incarnation = Incarnation(0))?;
-            self.acknowledged = Position::GENESIS;
             // Listen for a duplicate again, because the process that replaced this one may still be running.
             self.listening = StartupListening::first(self.settings.startup_listen_time);
             tracing::warn!(life = %incarnation, last = %self.frames.last(), "this logger's incarnation has ended and it requests another one: {why}");
@@ -514,23 +531,40 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         )
     }
 
+    /// Stops acknowledging the frames written so far. Call it before storing a new promise or incarnation.
+    fn withdraw_acks(&mut self) {
+        (self.acknowledged, self.offered) = (Position::GENESIS, Position::GENESIS);
+        self.pending_ack.iter().for_each(PendingAck::withdraw);
+    }
+
+    fn ack_of(&self, position: Position) -> Ack {
+        let LoggerSettings { cluster, node: logger, .. } = self.settings;
+        Ack { cluster, logger, incarnation: self.state.incarnation, position }
+    }
+
     /// Sends an acknowledgement when the log has advanced, and repeats it periodically in case it was lost.
     fn acknowledge(&mut self, now: Nanos) -> anyhow::Result<usize> {
         if self.state.incarnation == Incarnation(0) || self.listening != StartupListening::Done {
             return Ok(0);
         }
-        let Some(position) = self.frames.acknowledgement(self.settings.durability) else { return Ok(0) };
-        if position == self.acknowledged && now < self.next_ack_at {
-            return Ok(0);
+        if let Some(pending) = &self.pending_ack
+            && let Some(written) = self.frames.acknowledgement(Durability::Written)
+            && written != self.offered
+        {
+            self.offered = written;
+            pending.offer(self.ack_of(written));
         }
+        let Some(position) = self.frames.acknowledgement(self.settings.durability) else { return Ok(0) };
         if position.epoch != self.acknowledged.epoch {
             tracing::info!(epoch = %position.epoch, %position, life = %self.state.incarnation, "the epoch's start is held: acknowledging");
         }
+        let is_sent = position == self.acknowledged || self.pending_ack.is_some();
         self.acknowledged = position;
+        if is_sent && now < self.next_ack_at {
+            return Ok(0);
+        }
         self.next_ack_at = now.next_period(self.settings.ack_interval);
-        let LoggerSettings { cluster, node: logger, .. } = self.settings;
-        let ack = Ack { cluster, logger, incarnation: self.state.incarnation, position };
-        self.acks.send(&ack.to_bytes()).context("cannot acknowledge")?;
+        self.acks.send(&self.ack_of(position).to_bytes()).context("cannot acknowledge")?;
         Ok(1)
     }
 

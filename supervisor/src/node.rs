@@ -176,12 +176,6 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         self.core.handle_exit(sequencer);
     }
 
-    /// Whether an urgent control message is waiting to be read.
-    #[must_use]
-    pub fn has_message(&self) -> bool {
-        self.ports.control.is_urgent()
-    }
-
     /// The control log.
     #[must_use]
     pub fn log(&self) -> &L {

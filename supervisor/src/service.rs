@@ -4,16 +4,14 @@ use crate::exit_watch::ExitWatch;
 use crate::raft::{RaftLog, RaftLogConfig, Timing};
 use crate::tcp_probe::TcpProbe;
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
-use ::node::{Duty, Idle, Service, Started, StatusPublisher, StreamPosition};
+use ::node::{Duty, Service, Started, StatusPublisher, StreamPosition, Waker};
 use anyhow::Context;
 use backup::{Lineage, Schedule, Waiver};
 use bus::Multicast;
 use cluster::{ControlRecord, Role};
-use mio::Waker;
 use secrets::LiveOperators;
 use std::collections::BTreeMap;
 use std::os::fd::RawFd;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wire::{Nanos, NodeId};
@@ -46,7 +44,7 @@ pub fn open(started: &Started) -> anyhow::Result<Box<dyn Service>> {
 /// The supervisor, and the waker through which Raft's thread interrupts its idle waits.
 struct SupervisorService {
     node: SupervisorNode<Multicast, RaftLog<ControlRecord>>,
-    waker: Arc<OnceLock<Arc<Waker>>>,
+    waker: Arc<OnceLock<Waker>>,
     exits: ExitWatch,
     _tcp_probe: TcpProbe,
     backups: Option<Schedule>,
@@ -55,27 +53,15 @@ struct SupervisorService {
     names: BTreeMap<NodeId, String>,
     /// The last reported problem.
     problem: Option<String>,
-    /// Set by the Raft thread or an exit watcher when it has new input for the duty cycle.
-    has_news: Arc<AtomicBool>,
-    /// The node's next timer deadline.
-    due: Nanos,
 }
 
 impl SupervisorService {
     fn open(started: &Started) -> anyhow::Result<Self> {
         let Started { description: configuration, node, .. } = started;
-        let waker = Arc::new(OnceLock::<Arc<Waker>>::new());
-        let has_news = Arc::new(AtomicBool::new(false));
+        let waker = Arc::new(OnceLock::<Waker>::new());
         let wake = {
-            let (waker, has_news) = (Arc::clone(&waker), Arc::clone(&has_news));
-            Arc::new(move || {
-                has_news.store(true, Ordering::Release);
-                if let Some(waker) = waker.get()
-                    && let Err(error) = waker.wake()
-                {
-                    tracing::warn!(%error, "cannot wake the duty cycle; it wakes by itself at its next deadline");
-                }
-            })
+            let waker = Arc::clone(&waker);
+            Arc::new(move || waker.get().into_iter().for_each(Waker::wake))
         };
         let sequencers = configuration.watched_sequencers();
         let wake_for_exit = Arc::clone(&wake);
@@ -147,8 +133,6 @@ impl SupervisorService {
                 .map(|peer| (peer.id, peer.name.clone()))
                 .collect(),
             problem: None,
-            has_news,
-            due: Nanos(0),
         })
     }
 
@@ -185,17 +169,12 @@ impl SupervisorService {
 }
 
 impl Duty for SupervisorService {
-    fn on_start(&mut self, idle: &Idle) {
+    fn on_start(&mut self, waker: &Waker) {
         // Setting the waker cannot fail, because there is only one duty cycle and it starts once.
-        let _ = self.waker.set(idle.waker());
+        let _ = self.waker.set(waker.clone());
     }
 
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        // Return early when idle, so as not to delay latency-critical nodes that share this thread.
-        if now < self.due && !self.node.has_message() && !self.has_news.load(Ordering::Relaxed) {
-            return Ok(0);
-        }
-        self.has_news.swap(false, Ordering::Acquire);
         if let Some(error) = self.node.log().failure() {
             return Err(error).context("this supervisor has stopped participating; restart it");
         }
@@ -211,7 +190,6 @@ impl Duty for SupervisorService {
         log.set_removed(leads.then(|| core.control().operators().removed()));
         self.backups.iter().for_each(|backups| backups.set_active(leads));
         self.report_problem();
-        self.due = self.node.next_deadline().unwrap_or(now);
         Ok(work)
     }
 

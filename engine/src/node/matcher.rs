@@ -22,7 +22,7 @@ use cluster::EngineMode;
 use cluster::status::{Detail, PositionDigest};
 use engine_state::catch_panic;
 use node::status::StatusReport;
-use node::{Duty, Idle, SessionNames, StatusPublisher, StreamPosition};
+use node::{Duty, SessionNames, StatusPublisher, StreamPosition, Waker};
 use smallvec::SmallVec;
 use std::os::fd::RawFd;
 use std::sync::Arc;
@@ -433,8 +433,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
 }
 
 impl<T: Transport, M: Machine> Duty for MatcherAgent<T, M> {
-    fn on_start(&mut self, idle: &Idle) {
-        self.ring.set_waker(idle.waker());
+    fn on_start(&mut self, waker: &Waker) {
+        self.ring.set_waker(waker.clone());
     }
 
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {

@@ -226,7 +226,7 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     fn watch_hot_engine(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let was_hot = self.failover.is_hot();
         if self.failover.takeover_at().is_some_and(|takeover_at| now >= takeover_at) {
-            self.hot_heartbeats.schedule_read();
+            self.hot_heartbeats.force_read();
         }
         let (mut work, mut hot_changed) = (0, false);
         let Self { hot_heartbeats, failover, settings, .. } = self;

@@ -4,7 +4,7 @@
 //! The queue holds up to `rings.engine` frames, in batches. Empty batches return to the producer, so while
 //! the engine keeps up, the same few buffers are reused and stay in the CPU cache.
 
-use mio::Waker;
+use node::Waker;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering, fence};
 use std::sync::{Arc, OnceLock};
@@ -49,7 +49,7 @@ struct Batch {
 #[derive(Debug, Default)]
 struct Signals {
     asleep: AtomicBool,
-    waker: OnceLock<Arc<Waker>>,
+    waker: OnceLock<Waker>,
     /// `flushed` counts the frames made visible to the consumer, and `popped` those it has consumed.
     flushed: AtomicU64,
     popped: AtomicU64,
@@ -157,9 +157,8 @@ impl RingProducer {
         if self.signals.asleep.load(Ordering::Relaxed)
             && self.signals.asleep.swap(false, Ordering::Relaxed)
             && let Some(waker) = self.signals.waker.get()
-            && let Err(error) = waker.wake()
         {
-            tracing::warn!(%error, "cannot wake the matching thread; it wakes by itself at its next deadline");
+            waker.wake();
         }
     }
 }
@@ -216,7 +215,7 @@ impl RingConsumer {
     }
 
     /// Registers the waker that the producer uses to wake the matching thread.
-    pub(crate) fn set_waker(&mut self, waker: Arc<Waker>) {
+    pub(crate) fn set_waker(&mut self, waker: Waker) {
         let _ = self.signals.waker.set(waker);
     }
 

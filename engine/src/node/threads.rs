@@ -7,7 +7,7 @@
 use super::{MatcherAgent, ReceiverAgent};
 use app::Machine;
 use bus::Transport;
-use node::{Duty, Idle, StreamPosition};
+use node::{Duty, StreamPosition, Waker};
 use std::os::fd::RawFd;
 use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
 use wire::Nanos;
@@ -92,8 +92,8 @@ impl<T: Transport, M: Machine> Duty for MatchingThread<'_, T, M> {
         self.0.lock().as_ref().and_then(|matcher| Duty::position(&**matcher))
     }
 
-    fn on_start(&mut self, idle: &Idle) {
-        self.0.lock().iter_mut().for_each(|matcher| matcher.on_start(idle));
+    fn on_start(&mut self, waker: &Waker) {
+        self.0.lock().iter_mut().for_each(|matcher| matcher.on_start(waker));
     }
 }
 

@@ -8,7 +8,7 @@ use anyhow::Context;
 use archive::{FetchedReports, SnapshotMetadata};
 use cluster::{Message, Role};
 use frontend::{ClientEvent, CommandSender, ConnectionId, Frontend, FrontendStatus, Out, Restrictions};
-use node::{Idle, Started};
+use node::{Started, Waker};
 use std::ops::RangeInclusive;
 use std::sync::{Arc, OnceLock};
 use wire::{CommandKind, Event, FrameError, Nanos, NodeId};
@@ -21,7 +21,7 @@ pub struct ExchangeFrontend {
     verifier: Option<Box<dyn PasswordVerifier + Send>>,
     id_index: Option<IdIndexWriter>,
     /// Wakes the gateway's thread when a password was checked.
-    waker: Arc<OnceLock<Arc<mio::Waker>>>,
+    waker: Arc<OnceLock<Waker>>,
 }
 
 impl ExchangeFrontend {
@@ -51,11 +51,7 @@ impl ExchangeFrontend {
         gateway.id_index = Some(id_index);
         if let Some(file) = &fix.credentials {
             let waker = Arc::clone(&gateway.waker);
-            let wake = move || {
-                if let Some(Err(error)) = waker.get().map(|waker| waker.wake()) {
-                    tracing::warn!(%error, "cannot wake the gateway's thread; it looks again by itself");
-                }
-            };
+            let wake = move || waker.get().into_iter().for_each(Waker::wake);
             gateway = gateway.with_passwords(Box::new(PasswordThread::open(file, started, wake)?));
         } else if node.listeners.fix.is_some() || fix.tls.as_ref().is_none_or(|tls| !tls.client_required) {
             tracing::warn!(
@@ -195,8 +191,8 @@ impl Frontend for ExchangeFrontend {
         self.sessions.handle_shutdown(now, out);
     }
 
-    fn on_start(&mut self, idle: &Idle) {
-        self.waker.get_or_init(|| idle.waker());
+    fn on_start(&mut self, waker: &Waker) {
+        self.waker.get_or_init(|| waker.clone());
     }
 
     fn close(&mut self) {

@@ -16,7 +16,7 @@ use std::io::{BufRead, Write};
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wire::Nanos;
@@ -25,8 +25,6 @@ use wire::Nanos;
 /// restarts after a run of that length.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const LONGEST_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// The process looks for requests to stop, and for nodes that are due, at this interval.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Nodes that have not ended so long after the request are left behind.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
 
@@ -154,6 +152,8 @@ enum Event {
     Ended { node: String, result: anyhow::Result<()> },
     /// A line of standard input.
     Command(String),
+    /// A signal has asked the process to stop.
+    Signal,
 }
 
 /// What a node that runs is reached by.
@@ -218,6 +218,9 @@ impl HostProcess {
         let hosted: Vec<_> = configuration.nodes.iter().filter(|node| process.hosts(&node.name)).collect();
         let clock = node::args::start_process(&configuration, &hosted)?;
         let (sender, events) = channel();
+        let signals = sender.clone();
+        node::process::notify_on_stop_signals(move || drop(signals.send(Event::Signal)))
+            .context("cannot listen for signals")?;
         let mut host = Self {
             application,
             clock,
@@ -279,10 +282,12 @@ impl HostProcess {
         }
         let mut last_error = None;
         while !self.shutdown.requested() {
-            match self.events.recv_timeout(POLL_INTERVAL) {
-                Ok(event) => last_error = self.handle(event)?.or(last_error),
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => unreachable!("this process holds a sender"),
+            let restarts = self.nodes.values().filter_map(|node| match node.state {
+                State::Waiting(at) => Some(at),
+                State::Active(_) | State::Ended => None,
+            });
+            if let Some(event) = self.next_event(restarts.min().unwrap_or(Nanos(u64::MAX))) {
+                last_error = self.handle(event)?.or(last_error);
             }
             let now = self.clock.now();
             let due = |node: &&HostedNode| matches!(node.state, State::Waiting(at) if at <= now);
@@ -298,6 +303,10 @@ impl HostProcess {
             }
         }
         self.stop()
+    }
+
+    fn next_event(&self, deadline: Nanos) -> Option<Event> {
+        self.events.recv_timeout(Duration::from_nanos(deadline.since(self.clock.now()).0)).ok()
     }
 
     /// Opens a node in a thread of its own, since that may take long. Then it works in its shared thread.
@@ -347,6 +356,7 @@ impl HostProcess {
             }
             Event::Ended { node, result } => Ok(self.handle_end(&node, result)),
             Event::Command(line) => self.obey(&line).map(|()| None),
+            Event::Signal => Ok(None),
         }
     }
 
@@ -450,7 +460,7 @@ impl HostProcess {
                     "{} do not stop: the process exits without them",
                     names.join(", ")
                 );
-                if let Ok(event) = self.events.recv_timeout(POLL_INTERVAL) {
+                if let Some(event) = self.next_event(until) {
                     self.handle(event)?;
                 }
             }

@@ -2,18 +2,18 @@
 //!
 //! The maintenance thread syncs periodically, preallocates segments, and seals and archives full ones. With
 //! durability `synced`, a second thread performs group commit: it syncs the log after each batch of appends
-//! and wakes the writer to acknowledge them. A failed sync stops the logger.
+//! and acknowledges them. A failed sync stops the logger.
 
 use super::history_server::ArchiveLimit;
-use crate::LogRateLimit;
+use crate::{LogRateLimit, PendingAck};
+use anyhow::Context;
 use journal::{HistoryError, JournalError, Seal, Sealing, Stream, Syncer};
-use mio::Waker;
 use node::background::{self, Progress};
 use node::metrics::{ByLabel, Histogram};
-use node::{Clock, Metrics, Shutdown};
-use std::sync::{Arc, OnceLock};
+use node::{Clock, Metrics, MulticastSender, Shutdown};
+use std::sync::mpsc::Receiver;
 use std::time::Duration;
-use wire::Nanos;
+use wire::{Nanos, Seq};
 
 /// How many bytes of a segment to verify and hash between pauses. One step takes a fraction of a millisecond,
 /// which bounds the delay for syncs and other threads on this core, yet sealing still outpaces any writer.
@@ -27,6 +27,8 @@ const FRESH_FOR: Nanos = Nanos(30 * Nanos::SECOND.0);
 const SEALING_PAUSE: Duration = Duration::from_millis(1);
 /// The longest that a disk thread sleeps before checking for shutdown.
 const MAX_SLEEP: Duration = Duration::from_millis(50);
+/// How often the maintenance thread checks directories and archive limits while nothing is appended.
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Histograms of the duration of syncs, by journal.
 pub(super) struct SyncMetrics(ByLabel<Histogram>);
@@ -54,13 +56,14 @@ pub(super) struct TimedSyncer {
 }
 
 impl TimedSyncer {
-    fn sync_once(&mut self) -> Result<(), JournalError> {
+    /// Returns the sequence number of the last synced record.
+    fn sync_once(&mut self) -> Result<u64, JournalError> {
         let (began, behind) = (self.clock.now(), self.syncer.is_behind());
-        self.syncer.sync_once()?;
+        let synced = self.syncer.sync_once()?;
         if behind {
             self.duration.record(self.clock.now().since(began));
         }
-        Ok(())
+        Ok(synced)
     }
 }
 
@@ -183,14 +186,17 @@ fn unless_full<T>(
 
 /// Syncs and maintains the journals until shutdown, then syncs one last time. A failed sync is fatal, because
 /// the logger's acknowledgements could no longer be trusted.
+///
+/// `appends` receives a message after appends, and is disconnected at shutdown.
 pub(super) fn maintain_journals(
     mut tasks: DiskTasks,
+    appends: Receiver<()>,
     clock: Clock,
     shutdown: &Shutdown,
 ) -> anyhow::Result<()> {
     let mut log_rate_limit = LogRateLimit::default();
     let mut is_full = false;
-    background::run(|| {
+    background::run(move || {
         let last = shutdown.requested();
         for syncer in &mut tasks.synced {
             syncer.sync_once()?;
@@ -208,6 +214,10 @@ pub(super) fn maintain_journals(
         }
         if last {
             return Ok(Progress::Done);
+        }
+        if !is_full && tasks.maintained.iter().all(|journal| journal.syncer.unsealed() == 0) {
+            // The next step is the same whether an append, the timeout or the shutdown ends this wait.
+            let _ = appends.recv_timeout(IDLE_INTERVAL);
         }
         seal_and_archive(&mut tasks, &mut log_rate_limit, clock, shutdown)?;
         let is_behind = tasks.maintained.iter().any(|journal| journal.syncer.unsealed() > 1);
@@ -243,24 +253,26 @@ fn seal_and_archive(
 }
 
 /// The group-commit loop. The writer unparks this thread after appending, and all appends made during one
-/// sync share the next. After each sync, the writer is woken to send its acknowledgement.
+/// sync share the next.
 pub(super) fn group_commit(
     mut log: TimedSyncer,
-    writer: &OnceLock<Arc<Waker>>,
+    pending: &PendingAck,
+    mut acks: MulticastSender,
     shutdown: &Shutdown,
 ) -> anyhow::Result<()> {
     loop {
         let last = shutdown.requested();
-        if log.syncer.is_behind() {
-            log.sync_once()?;
-            if let Some(writer) = writer.get() {
-                writer.wake()?;
+        let unsynced = pending.take();
+        if unsynced.is_some() || log.syncer.is_behind() {
+            let synced = Seq(log.sync_once()?);
+            if let Some(ack) = unsynced.and_then(|ack| pending.confirm(ack, synced)) {
+                acks.send(&ack.to_bytes()).context("cannot acknowledge")?;
             }
         } else if last {
             return Ok(());
         } else {
             // No wakeup is lost here: an unpark since the check above makes this call return immediately.
-            std::thread::park_timeout(MAX_SLEEP);
+            std::thread::park();
         }
     }
 }

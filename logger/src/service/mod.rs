@@ -19,14 +19,13 @@ use self::open::{LoggerOnDisk, Syncers};
 use self::scrubber::{ScrubbedJournal, Scrubber};
 use archive::{DamageReports, JournalEpoch};
 use journal::Stream;
-use mio::Waker;
 use node::configuration::Durability;
 use node::process::spawn_essential;
-use node::{Duty, Idle, Service, Shutdown, Started, StreamPosition, health};
+use node::{Duty, Service, Shutdown, Started, StreamPosition, health};
 use std::iter::once;
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
-use std::sync::{Arc, OnceLock};
+use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{JoinHandle, Thread};
 use wire::{Nanos, Position};
 
@@ -68,7 +67,6 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
         scrubber.run(done);
         Ok(())
     })?;
-    let waker = Arc::new(OnceLock::new());
     let maintained = journals.into_iter().map(|(name, journal, stream, limit)| MaintainedJournal {
         journal: name,
         stream,
@@ -92,9 +90,10 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
     let (synced, committer) = match configuration.log.durability {
         Durability::Written => (once(frames).chain(events).collect(), None),
         Durability::Synced => {
-            let waker = Arc::clone(&waker);
-            let committer = threads
-                .start("commit", shutdown, move |done| disk_threads::group_commit(frames, &waker, done))?;
+            let (pending, acks) = (node.delegate_acks(), configuration.publish_acks(entry)?);
+            let committer = threads.start("commit", shutdown, move |done| {
+                disk_threads::group_commit(frames, &pending, acks, done)
+            })?;
             (events.into_iter().collect(), Some(committer))
         }
     };
@@ -103,13 +102,16 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
     let schedule = SyncSchedule::of(configuration.log.sync_every, index, voters.len());
     let tasks = DiskTasks { synced, maintained, schedule };
     let clock = *clock;
-    threads.start("disk", shutdown, move |done| disk_threads::maintain_journals(tasks, clock, done))?;
+    let (notify, appends) = sync_channel(1);
+    threads.appends = Some(notify);
+    threads
+        .start("disk", shutdown, move |done| disk_threads::maintain_journals(tasks, appends, clock, done))?;
     Ok(Box::new(LoggerService {
         node,
         threads,
         committer,
-        waker,
-        woken_at: Position::GENESIS,
+        woken_at: [Position::GENESIS; 2],
+        next_event: None,
         duplicate: None,
         event_epoch,
         damage,
@@ -125,6 +127,8 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
 #[derive(Debug, Default)]
 struct DiskThreads {
     done: Shutdown,
+    /// Tells the maintenance thread that something was appended.
+    appends: Option<SyncSender<()>>,
     threads: Vec<JoinHandle<anyhow::Result<()>>>,
 }
 
@@ -149,6 +153,7 @@ impl DiskThreads {
     /// A thread failed or panicked.
     fn join(&mut self) -> anyhow::Result<()> {
         self.done.request();
+        self.appends = None;
         let mut ended = Ok(());
         for thread in self.threads.drain(..) {
             thread.thread().unpark();
@@ -171,10 +176,10 @@ struct LoggerService {
     threads: DiskThreads,
     /// The thread that syncs after appends; `None` if acknowledgements do not wait for syncs.
     committer: Option<Thread>,
-    /// Wakes the thread that drives this service.
-    waker: Arc<OnceLock<Arc<Waker>>>,
-    /// The end of the log when the syncing thread was last woken.
-    woken_at: Position,
+    /// The end of the log and the offered acknowledgement when the disk threads were last woken.
+    woken_at: [Position; 2],
+    /// The end of the event journal when the maintenance thread was last woken.
+    next_event: Option<u64>,
     /// The address of the duplicate process last reported to the health check, if any.
     duplicate: Option<SocketAddr>,
     /// The epoch to which the stored events belong, for the history server.
@@ -190,9 +195,25 @@ struct LoggerService {
     drain_until: Option<Nanos>,
 }
 
+impl LoggerService {
+    fn wake_disk_threads(&mut self) {
+        let log = [self.node.log().last_position(), self.node.offered()];
+        let next_event = self.node.event_journal().map(journal::Journal::next);
+        if log != self.woken_at {
+            self.committer.iter().for_each(Thread::unpark);
+        }
+        if (log, next_event) != (self.woken_at, self.next_event) {
+            (self.woken_at, self.next_event) = (log, next_event);
+            // If the channel is full, the thread has a notification already.
+            self.threads.appends.iter().for_each(|appends| _ = appends.try_send(()));
+        }
+    }
+}
+
 impl Duty for LoggerService {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let work = self.node.do_work(now)?;
+        self.wake_disk_threads();
         self.last_work = work;
         self.event_epoch.set(self.node.event_epoch());
         if let Some((stream, number)) = self.node.take_damaged() {
@@ -209,13 +230,6 @@ impl Duty for LoggerService {
                 |address| format!("another process runs as this logger at {address}: stop one of them");
             health::current().set_problem("duplicate", duplicate.map(describe));
         }
-        if let Some(committer) = &self.committer {
-            let last = self.node.log().last_position();
-            if last != self.woken_at {
-                self.woken_at = last;
-                committer.unpark();
-            }
-        }
         Ok(work)
     }
 
@@ -229,11 +243,6 @@ impl Duty for LoggerService {
 
     fn descriptors(&self, out: &mut Vec<RawFd>) {
         self.node.descriptors(out);
-    }
-
-    fn on_start(&mut self, idle: &Idle) {
-        // `on_start` is called only once, so the waker cannot already be set.
-        let _ = self.waker.set(idle.waker());
     }
 }
 

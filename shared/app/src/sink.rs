@@ -14,6 +14,11 @@ use wire::{
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
+/// How many buffers a full sink adds at once. They fit in the CPU's cache until they are written.
+const MAX_ADDED_BUFFERS: usize = 512;
+/// A sink that must move reserves this multiple of its size, so that few events are ever copied.
+const RESERVE_FACTOR: usize = 4;
+
 /// A cache-line-aligned slot for one event. An event with long attachments spills into the following slots.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable)]
 #[repr(C, align(64))]
@@ -317,10 +322,17 @@ impl EventSink {
         })
     }
 
+    /// Adds buffers. Page faults dominate the cost of a command with very many events, so this reserves
+    /// address space generously, asks for huge pages, and touches only the buffers that are needed next.
     #[cold]
     fn grow(&mut self) {
-        let room = self.buffers.len() * 2;
-        self.buffers.resize(room, EventBuffer([0; MAX_FRAME_LEN]));
+        let len = self.buffers.len() + self.buffers.len().min(MAX_ADDED_BUFFERS);
+        if len > self.buffers.capacity() {
+            let mut larger = memory::with_huge_pages(Vec::with_capacity(RESERVE_FACTOR * len));
+            larger.extend_from_slice(&self.buffers);
+            self.buffers = larger;
+        }
+        self.buffers.resize(len, EventBuffer([0; MAX_FRAME_LEN]));
     }
 }
 

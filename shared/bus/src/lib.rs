@@ -86,6 +86,7 @@ pub use receiver::{DatagramKind, Receiver};
 pub use repair::RepairResponder;
 pub use session::{Session, SessionError, StreamKind};
 pub use socket::{BusError, SocketOptions};
+pub use sockets::waker::{Reader, Waker};
 pub use transport::{Publication, PublicationStats, Socket, Subscription, SubscriptionStats, Transport};
 pub use udp::{DatagramSocket, SendOutcome};
 pub use unicast::{Unicast, UnicastConfig};

@@ -164,7 +164,7 @@ pub trait Subscription {
     }
 
     /// Sets whether group packets wake a sleeping thread. Readers that are not latency-sensitive can disable
-    /// this; packets are then read after [`Self::schedule_read`] or at the next periodic wake-up.
+    /// this; packets are then read only after [`Self::schedule_read`].
     /// Retransmissions always wake the thread.
     fn set_wakeups(&mut self, _enabled: bool) {}
 
@@ -173,7 +173,7 @@ pub trait Subscription {
         self.set_wakeups(true);
     }
 
-    /// Makes the next [`Subscription::poll`] read the socket although no wake-up has reported it as readable.
+    /// Makes the next [`Subscription::poll`] read the packets that have arrived without a wake-up.
     fn schedule_read(&mut self) {}
 
     /// Whether a read might return packets. `false` means that, as far as this process knows, none are
@@ -253,8 +253,8 @@ pub trait Socket {
     /// Adds the descriptor that becomes readable when a datagram arrives. It may be watched edge-triggered.
     fn descriptors(&self, out: &mut Vec<RawFd>);
 
-    /// Sets whether datagrams wake a sleeping thread. Without wake-ups they are read after
-    /// [`Self::schedule_read`], or at the next periodic wake-up.
+    /// Sets whether datagrams wake a sleeping thread. Without wake-ups they are read only after
+    /// [`Self::schedule_read`].
     fn set_wakeups(&mut self, _enabled: bool) {}
 
     /// Like `set_wakeups(true)`, for a group on which several publishers send the same stream. While one of
@@ -264,8 +264,14 @@ pub trait Socket {
         self.set_wakeups(true);
     }
 
-    /// Makes the next [`Socket::recv`] read the socket although no wake-up has reported it as readable.
+    /// Makes the next [`Socket::recv`] read the datagrams that have arrived without a wake-up.
     fn schedule_read(&mut self) {}
+
+    /// Like [`Self::schedule_read`], but includes datagrams that arrived after the thread's last poll. Call it
+    /// before concluding that a peer is silent, because the thread may have been suspended since that poll.
+    fn force_read(&mut self) {
+        self.schedule_read();
+    }
 
     /// Whether a read might return packets. `false` means that, as far as this process knows, none are
     /// waiting.

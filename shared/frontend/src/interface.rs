@@ -76,9 +76,8 @@ pub trait Frontend: Send + 'static {
     /// Ends all sessions.
     fn handle_shutdown(&mut self, now: Nanos, out: Out<'_>);
 
-    /// Called when the gateway's thread starts. The argument is the thread's idle strategy, through which
-    /// helper threads can wake it.
-    fn on_start(&mut self, _idle: &node::Idle) {}
+    /// Called when the gateway's thread starts, with the waker through which helper threads request a cycle.
+    fn on_start(&mut self, _waker: &node::Waker) {}
 
     /// Called when the gateway exits, after all client connections are closed.
     fn close(&mut self) {}

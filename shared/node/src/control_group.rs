@@ -207,7 +207,7 @@ impl<S: Socket> ControlGroup<S> {
         if now >= self.schedule.next_read() {
             // This holds for a node that was suspended too: it reads what arrived meanwhile before it judges
             // that another node is silent.
-            self.receiver.schedule_read();
+            self.receiver.force_read();
             if self.schedule.leader_heard_at.is_some() {
                 // A simulated node has no process.
                 let cpu_time = || self.health.map(|_| crate::clock::cpu_time()).unwrap_or_default();

@@ -1,20 +1,18 @@
-//! The duty cycle: every thread of every node drives one agent, a little work at a time, and idles while
-//! there is none.
+//! The duty cycle, which is the event loop of a node's thread. The thread does a bounded amount of work in each
+//! cycle, and waits in [`Idle`] when a cycle finds none.
 
 use crate::health::{self, StreamPosition};
+use crate::poll_set::PollSet;
+use crate::timer::Timer;
 use crate::{Clock, Shutdown, ThreadConfig};
 use anyhow::Context;
-use bus::in_process::{self, Reader};
-use bus::readiness;
 use bus::shared_memory::Inbox;
+use bus::{Reader, Waker};
 use mio::unix::SourceFd;
-use mio::{Events, Interest, Poll, Token, Waker};
-use rustix::time::{
-    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
-};
+use mio::{Events, Interest, Poll, Token};
 use serde::Deserialize;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd, RawFd};
+use std::os::fd::RawFd;
 use std::sync::Arc;
 use std::time::Duration;
 use wire::Nanos;
@@ -36,8 +34,8 @@ pub trait Duty {
         None
     }
 
-    /// Called once, before the first cycle, by the thread that will do the work.
-    fn on_start(&mut self, _idle: &Idle) {}
+    /// Called once, before the first cycle, with the waker through which other threads request a cycle.
+    fn on_start(&mut self, _waker: &Waker) {}
 }
 
 /// Drives an agent until the process is asked to stop. The clock is read once a cycle.
@@ -51,7 +49,7 @@ pub fn run(
     let mut descriptors = Vec::new();
     agent.descriptors(&mut descriptors);
     let mut idle = Idle::new(thread.idle, &descriptors).context("cannot set up waiting for sockets")?;
-    agent.on_start(&idle);
+    agent.on_start(idle.waker());
     let health = health::current();
     let duty_cycle = health.begin_duty_cycle(clock.now());
     while !shutdown.requested() {
@@ -84,18 +82,15 @@ pub enum IdleStrategy {
 }
 
 /// The longest sleep, so that the thread sees a request to stop even when nothing else happens.
-const LONGEST_SLEEP: Nanos = Nanos::from_millis(50);
+pub(crate) const LONGEST_SLEEP: Nanos = Nanos::from_millis(50);
 /// Empty cycles that `Backoff` spins, then yields, before it blocks.
 const BACKOFF_SPINS: u32 = 50;
 const BACKOFF_YIELDS: u32 = 100;
 
-/// The token of the waker and the timer. The token of a socket is its descriptor.
+/// The token of the waker and the timer.
 const WAKE_TOKEN: Token = Token(usize::MAX - 1);
 /// The token of other processes that share memory with this one.
 const INBOX_TOKEN: Token = Token(usize::MAX - 2);
-/// Every socket is read this often even if the kernel has not reported it: it may have reported an error and
-/// not the data that followed.
-const READ_ALL_INTERVAL: Nanos = Nanos::from_millis(50);
 /// A thread that is busy asks the kernel at this interval which sockets are readable.
 const BUSY_POLL_INTERVAL: Nanos = Nanos(20_000);
 
@@ -109,61 +104,39 @@ pub struct Idle {
     strategy: IdleStrategy,
     poll: Poll,
     events: Events,
-    waker: Arc<Waker>,
-    /// Through which other threads of this process wake it when they send it datagrams.
+    waker: Waker,
+    /// Lets other threads of this process interrupt the poll.
     reader: Arc<Reader>,
     /// What other processes of this host send through shared memory.
     inbox: Option<Inbox>,
-    /// Wakes the thread at a deadline to the microsecond. The poll's own timeout has whole milliseconds.
-    timer: OwnedFd,
+    /// Wakes the thread at a deadline.
+    timer: Timer,
     timer_set_for: Option<Nanos>,
     empty_cycles: u32,
     /// Cycles in a row that did any work.
     busy_cycles: u32,
-    /// The sockets that are marked when they are readable.
-    watched: Vec<Watched>,
-    /// When all of them were read last.
-    all_read_at: Nanos,
-    /// When the kernel was asked last which of them are readable.
+    sockets: PollSet,
+    /// The time of the last poll.
     polled_at: Nanos,
-    /// The kernel was asked at the end of a sleep, whose time the next cycle tells.
+    /// Whether the last poll blocked. The next cycle then supplies `polled_at`, which saves reading the clock.
     has_slept: bool,
-}
-
-/// A descriptor that is watched.
-#[derive(Clone, Copy, Debug)]
-struct Watched {
-    descriptor: RawFd,
-    /// Whether it wakes the thread at present.
-    wakes: bool,
 }
 
 impl Drop for Idle {
     fn drop(&mut self) {
-        let all: Vec<_> = self.watched.iter().map(|watched| watched.descriptor).collect();
-        self.unwatch(&all);
+        self.sockets.remove(self.poll.registry(), |_| true);
     }
-}
-
-/// Has the kernel report this descriptor from now on, and at once if it is readable already.
-fn register(poll: &Poll, descriptor: RawFd) -> io::Result<()> {
-    let token = Token(usize::try_from(descriptor).map_err(io::Error::other)?);
-    poll.registry().register(&mut SourceFd(&descriptor), token, Interest::READABLE)
 }
 
 impl Idle {
     /// Wakes up for these descriptors.
     pub fn new(strategy: IdleStrategy, descriptors: &[RawFd]) -> io::Result<Self> {
         let poll = Poll::new()?;
-        let waker = Arc::new(Waker::new(poll.registry(), WAKE_TOKEN)?);
-        let timer =
-            timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC)?;
-        poll.registry().register(&mut SourceFd(&timer.as_raw_fd()), WAKE_TOKEN, Interest::READABLE)?;
-        let reader = {
-            let waker = Arc::clone(&waker);
-            // It fails only if its counter is full, and then the thread is awake.
-            Arc::new(Reader::new(move || drop(waker.wake())))
-        };
+        let interrupt = mio::Waker::new(poll.registry(), WAKE_TOKEN)?;
+        let timer = Timer::new()?;
+        poll.registry().register(&mut SourceFd(&timer.descriptor()), WAKE_TOKEN, Interest::READABLE)?;
+        // Waking fails only if the counter of the eventfd is full, and then the thread is awake.
+        let reader = Arc::new(Reader::new(move || drop(interrupt.wake())));
         let inbox = Inbox::open(&reader).unwrap_or_else(|error| {
             tracing::warn!(%error, "this thread receives from other processes through the network, and not through shared memory");
             None
@@ -175,49 +148,43 @@ impl Idle {
             strategy,
             poll,
             events: Events::with_capacity(64),
-            waker,
+            waker: Waker::new(&reader),
             reader,
             inbox,
             timer,
             timer_set_for: None,
             empty_cycles: 0,
             busy_cycles: 0,
-            watched: Vec::new(),
-            all_read_at: Nanos(0),
+            sockets: PollSet::default(),
             polled_at: Nanos(0),
             has_slept: false,
         };
-        idle.watch(descriptors)?;
+        idle.sockets.add(idle.poll.registry(), descriptors, &idle.waker);
+        idle.sockets.update(idle.poll.registry())?;
         Ok(idle)
     }
 
-    /// Wakes up for these descriptors too.
-    pub fn watch(&mut self, descriptors: &[RawFd]) -> io::Result<()> {
-        descriptors.iter().try_for_each(|descriptor| register(&self.poll, *descriptor))?;
-        in_process::set_reader(descriptors, Some(&self.reader));
-        for descriptor in descriptors {
-            readiness::watch(*descriptor);
-            self.watched.push(Watched { descriptor: *descriptor, wakes: true });
-        }
-        Ok(())
+    /// Also waits for the descriptors of another node. Returns a waker that tells when that node has input.
+    pub fn watch(&mut self, descriptors: &[RawFd]) -> Waker {
+        let waker = Waker::new(&self.reader);
+        self.sockets.add(self.poll.registry(), descriptors, &waker);
+        waker
     }
 
-    /// Forgets descriptors, before they are closed or another thread waits for them.
+    /// Stops waiting for descriptors. Call it before they are closed or another thread waits for them.
     pub fn unwatch(&mut self, descriptors: &[RawFd]) {
-        in_process::set_reader(descriptors, None);
-        for watched in self.watched.extract_if(.., |watched| descriptors.contains(&watched.descriptor)) {
-            readiness::unwatch(watched.descriptor);
-            if watched.wakes {
-                // The kernel has forgotten it if it was closed.
-                let _ = self.poll.registry().deregister(&mut SourceFd(&watched.descriptor));
-            }
-        }
+        self.sockets.remove(self.poll.registry(), |descriptor| descriptors.contains(&descriptor));
     }
 
-    /// Wakes the thread from another one.
+    /// The waker of the descriptors passed to [`Idle::new`]. Other threads can use it to end a wait.
     #[must_use]
-    pub fn waker(&self) -> Arc<Waker> {
-        Arc::clone(&self.waker)
+    pub fn waker(&self) -> &Waker {
+        &self.waker
+    }
+
+    /// Lets the thread sleep despite earlier wake-ups. The caller must check all its wakers afterwards.
+    pub(crate) fn clear_wakeups(&self) {
+        self.reader.begin_cycle();
     }
 
     /// Called after each cycle with the work it did, and the next moment at which there will be some.
@@ -233,13 +200,13 @@ impl Idle {
 
     fn wait(&mut self, work: usize, now: Nanos, deadline: Option<Nanos>) -> io::Result<()> {
         let has_received = self.inbox.as_mut().is_some_and(Inbox::receive);
-        if work > 0 || has_received {
+        if work > 0 || has_received || deadline.is_some_and(|at| at <= now) {
             self.empty_cycles = 0;
             self.busy_cycles = self.busy_cycles.saturating_add(1);
             // One busy cycle may have done all the work. A thread that stays busy must learn of its other
             // sockets too, and soon, but not in each cycle: nodes that share a thread work for each other.
             let is_due = now.since(self.polled_at) >= BUSY_POLL_INTERVAL;
-            return if self.busy_cycles > 1 && is_due && !self.watched.is_empty() {
+            return if self.busy_cycles > 1 && is_due && !self.sockets.is_empty() {
                 self.poll_sockets(now, Some(Duration::ZERO))
             } else {
                 Ok(())
@@ -261,9 +228,6 @@ impl Idle {
     }
 
     fn block(&mut self, now: Nanos, deadline: Option<Nanos>) -> io::Result<()> {
-        if deadline.is_some_and(|at| at <= now) {
-            return Ok(());
-        }
         // The timer bounds every sleep. A timeout of the poll would cost one more timer each time.
         let latest = now.saturating_add(LONGEST_SLEEP);
         self.set_timer(now, deadline.map_or(latest, |at| at.min(latest)))?;
@@ -273,7 +237,6 @@ impl Idle {
         if self.inbox.as_ref().is_none_or(Inbox::may_sleep) {
             let polled = self.poll_sockets(now, None);
             self.has_slept = true;
-            self.reader.awake();
             if let Some(inbox) = &mut self.inbox {
                 inbox.awake();
                 inbox.receive();
@@ -285,25 +248,14 @@ impl Idle {
         Ok(())
     }
 
-    /// Registers the sockets that are to wake the thread now, and no others.
-    fn update_registrations(&mut self) -> io::Result<()> {
-        for watched in &mut self.watched {
-            let wakes = readiness::wakes_reader(watched.descriptor);
-            if wakes && !watched.wakes {
-                register(&self.poll, watched.descriptor)?;
-            } else if !wakes && watched.wakes {
-                self.poll.registry().deregister(&mut SourceFd(&watched.descriptor))?;
-            }
-            watched.wakes = wakes;
-        }
-        Ok(())
-    }
-
     /// Marks the sockets that are readable. Without a timeout it waits until one is.
     fn poll_sockets(&mut self, now: Nanos, timeout: Option<Duration>) -> io::Result<()> {
-        self.update_registrations()?;
+        self.sockets.update(self.poll.registry())?;
         self.polled_at = now;
-        match self.poll.poll(&mut self.events, timeout) {
+        let polled = self.poll.poll(&mut self.events, timeout);
+        // Do this before waking nodes below, or the thread would interrupt its own next poll.
+        self.reader.awake();
+        match polled {
             // A signal woke the thread. The caller checks whether it was the request to stop.
             Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok(()),
             other => other?,
@@ -313,14 +265,7 @@ impl Idle {
         {
             inbox.clear_wakeups();
         }
-        if now.since(self.all_read_at) >= READ_ALL_INTERVAL {
-            self.all_read_at = now;
-            self.watched.iter().for_each(|watched| readiness::mark_readable(watched.descriptor));
-        } else if !self.watched.is_empty() {
-            let is_socket = |token: &Token| *token != WAKE_TOKEN && *token != INBOX_TOKEN;
-            let readable = self.events.iter().map(|event| event.token()).filter(is_socket);
-            readable.filter_map(|token| RawFd::try_from(token.0).ok()).for_each(readiness::mark_readable);
-        }
+        self.events.iter().for_each(|event| self.sockets.handle_event(event.token()));
         Ok(())
     }
 
@@ -330,14 +275,7 @@ impl Idle {
         if self.timer_set_for.is_some_and(|set| set > now && set <= at) {
             return Ok(());
         }
-        let sleep = at.since(now).0;
-        let (seconds, nanos) = (sleep / 1_000_000_000, sleep % 1_000_000_000);
-        let expires = Timespec {
-            tv_sec: i64::try_from(seconds).unwrap_or(i64::MAX),
-            tv_nsec: i64::try_from(nanos).expect("below a thousand million"),
-        };
-        let once = Itimerspec { it_interval: Timespec { tv_sec: 0, tv_nsec: 0 }, it_value: expires };
-        timerfd_settime(&self.timer, TimerfdTimerFlags::empty(), &once)?;
+        self.timer.set(at.since(now))?;
         self.timer_set_for = Some(at);
         Ok(())
     }

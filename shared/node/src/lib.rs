@@ -56,6 +56,7 @@ mod log_queue;
 pub mod logs;
 pub mod memory;
 pub mod metrics;
+mod poll_set;
 pub mod process;
 pub mod quantity;
 pub mod retention;
@@ -64,11 +65,13 @@ pub mod shared_thread;
 mod standstill;
 pub mod status;
 pub mod streams;
+mod timer;
 pub mod token_bucket;
 
 #[cfg(feature = "exchange")]
 pub use args::start;
 pub use args::{ConfigurationConflict, EXIT_MISCONFIGURED, NodeArgs, Started, exit, exit_code};
+pub use bus::Waker;
 pub use configuration::{Configuration, ConfigurationError, NodeEntry};
 pub use control_group::ControlGroup;
 pub use duty_cycle::{Duty, Idle, IdleStrategy, run};

@@ -3,7 +3,8 @@
 use crate::IdleStrategy;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use signal_hook::consts::{SIGINT, SIGTERM};
-use std::io;
+use std::io::{self, Read};
+use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use thread_priority::unix::{
@@ -38,6 +39,23 @@ impl Shutdown {
     pub fn requested(&self) -> bool {
         self.0.load(Ordering::Acquire)
     }
+}
+
+/// Calls `notify` on another thread after each SIGTERM or SIGINT, so that the caller need not poll a
+/// [`Shutdown`]. Call [`Shutdown::on_signals`] first: handlers run in the order of their registration.
+///
+/// # Errors
+/// The socket pair or the thread cannot be created.
+pub fn notify_on_stop_signals(notify: impl Fn() + Send + 'static) -> io::Result<()> {
+    let (mut signals, handler) = UnixStream::pair()?;
+    signal_hook::low_level::pipe::register(SIGTERM, handler.try_clone()?)?;
+    signal_hook::low_level::pipe::register(SIGINT, handler)?;
+    let wait = move || {
+        while signals.read_exact(&mut [0]).is_ok() {
+            notify();
+        }
+    };
+    std::thread::Builder::new().name("signals".to_owned()).spawn(wait).map(drop)
 }
 
 /// Asks every thread to stop when it is dropped. A thread holds one, so that its panic ends the whole process

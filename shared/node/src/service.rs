@@ -87,7 +87,7 @@ pub fn serve(service: Box<dyn Service>, started: &Started) -> anyhow::Result<()>
     let mut running = RunningService::new(service, shutdown.clone(), health::current(), clock.now());
     let mut idle =
         Idle::new(thread.idle, &running.descriptors()).context("cannot set up waiting for sockets")?;
-    running.service.on_start(&idle);
+    running.service.on_start(idle.waker());
     loop {
         let now = clock.now();
         let Cycle::Worked(work) = running.cycle(now)? else { break };

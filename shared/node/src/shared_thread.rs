@@ -1,23 +1,26 @@
-//! Drives several services in one thread.
+//! Schedules several nodes on one thread, so that they exchange datagrams without waking one another.
 //!
-//! A logger's cycle can wait for a stalled disk. So a second thread stands by: if that cycle lasts too long, it continues with the
-//! other services, and the first thread becomes the standby when its cycle ends.
+//! A node gets a cycle only if its [`Waker`] was woken, its deadline is due, or its last cycle may have left
+//! work. Nodes run in the order in which a request passes through them.
+//!
+//! A logger's cycle can block on a stalled disk, so a second thread stands by. If such a cycle lasts too long,
+//! the standby continues with the other nodes, and the first thread becomes the standby when its cycle ends.
 
+use crate::duty_cycle::LONGEST_SLEEP;
 use crate::health::{self, Health};
 use crate::service::{Cycle, RunningService};
+use crate::timer::Timer;
 use crate::{Clock, Idle, Service, Shutdown, ThreadConfig};
-use bus::Outbox;
-use mio::Waker;
+use bus::{Outbox, Waker};
 use std::fmt;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 use wire::Nanos;
 
-/// The standby looks at this interval, so the other services continue after one or two of them.
-const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(25);
+/// The standby takes over after a cycle has blocked for between half of this time and all of it.
+const STALL_TIMEOUT: Nanos = Nanos::from_millis(50);
 
 /// A service for a thread that it shares with others.
 pub struct SharedService {
@@ -81,7 +84,7 @@ impl fmt::Debug for EndedService {
 #[derive(Clone, Debug)]
 pub struct SharedThread {
     services: Sender<Arrival>,
-    waker: Arc<Waker>,
+    waker: Waker,
 }
 
 impl SharedThread {
@@ -97,15 +100,17 @@ impl SharedThread {
     ) -> io::Result<Self> {
         let idle = Idle::new(config.idle, &[])?;
         let (services, arrivals) = channel();
-        let thread = Self { services, waker: idle.waker() };
+        let thread = Self { services, waker: idle.waker().clone() };
         let pair = Arc::new(ThreadPair {
             parked: Mutex::new(None),
+            watchdog: Timer::new()?,
             outbox: Outbox::default(),
             clock,
             thread: thread.clone(),
             on_end: Box::new(on_end),
         });
-        let first = Box::new(Driver { idle, members: Vec::new(), arrivals, parkings: 0 });
+        let first =
+            Box::new(Driver { idle, members: Vec::new(), arrivals, parkings: 0, watchdog_set_at: Nanos(0) });
         for (name, mut driver) in [(name.to_owned(), Some(first)), (format!("{name}-b"), None)] {
             let pair = Arc::clone(&pair);
             std::thread::Builder::new().name(name).spawn(move || {
@@ -126,11 +131,9 @@ impl SharedThread {
         self.wake();
     }
 
-    /// Has the thread notice at once that a service was asked to stop.
+    /// Gives every service a cycle, in which it notices a request to stop.
     pub fn wake(&self) {
-        if let Err(error) = self.waker.wake() {
-            tracing::warn!(%error, "cannot wake a thread; it wakes by itself at its next deadline");
-        }
+        self.waker.wake();
     }
 }
 
@@ -141,21 +144,36 @@ struct Member {
     may_block: bool,
     abort: Shutdown,
     running: RunningService,
+    waker: Waker,
+    /// When the service needs its next cycle even without input.
+    due: Nanos,
 }
 
-/// The result of a cycle: the work that it did, or how the service has ended.
-type CycleResult = Result<usize, Result<(), ServiceFailure>>;
+/// How a service has ended, or `None` if it continues.
+type CycleResult = Option<Result<(), ServiceFailure>>;
 
 impl Member {
     fn cycle(&mut self, now: Nanos) -> CycleResult {
         health::set_current(self.running.health);
         // The state of a service that panicked is not used again: it is dropped.
         match catch_unwind(AssertUnwindSafe(|| self.running.cycle(now))) {
-            _ if self.abort.requested() => Err(Err(ServiceFailure::Aborted)),
-            Ok(Ok(Cycle::Worked(work))) => Ok(work),
-            Ok(Ok(Cycle::Finished)) => Err(Ok(())),
-            Ok(Err(error)) => Err(Err(ServiceFailure::Error(error))),
-            Err(_) => Err(Err(ServiceFailure::Panic)),
+            _ if self.abort.requested() => Some(Err(ServiceFailure::Aborted)),
+            Ok(Ok(Cycle::Worked(work))) => {
+                let latest = if work > 0 {
+                    now
+                } else {
+                    now.saturating_add(LONGEST_SLEEP)
+                };
+                self.due = if latest == now {
+                    now
+                } else {
+                    self.running.next_deadline(now).map_or(latest, |at| at.min(latest))
+                };
+                None
+            }
+            Ok(Ok(Cycle::Finished)) => Some(Ok(())),
+            Ok(Err(error)) => Some(Err(ServiceFailure::Error(error))),
+            Err(_) => Some(Err(ServiceFailure::Panic)),
         }
     }
 }
@@ -166,20 +184,24 @@ enum Arrival {
     Back(Box<Member>, CycleResult),
 }
 
-/// What the thread has that drives the services.
+/// The state of the scheduler. The thread that holds it runs the services.
 struct Driver {
     idle: Idle,
-    /// In the order of their cycles. `None` during its cycle.
+    /// The services in the order in which they run. A slot is empty while its service has a cycle.
     members: Vec<Option<Box<Member>>>,
     arrivals: Receiver<Arrival>,
-    /// How often it was left for the standby: tells one stay from the next.
+    /// How often the driver was parked. It lets a thread that was replaced recognise that the parked driver is
+    /// no longer its own.
     parkings: u64,
+    watchdog_set_at: Nanos,
 }
 
 /// What the two threads share.
 struct ThreadPair {
     /// The driver, during a cycle that may block.
     parked: Mutex<Option<Box<Driver>>>,
+    /// Wakes the standby. The working thread keeps postponing it, so the standby normally never runs.
+    watchdog: Timer,
     /// Shared, so that no datagram stays with a thread that is stuck.
     outbox: Outbox,
     clock: Clock,
@@ -194,94 +216,100 @@ impl ThreadPair {
 
     /// Waits until the other thread is stuck in a cycle.
     fn stand_by(&self) -> Box<Driver> {
-        let mut seen = None;
         loop {
-            std::thread::park_timeout(STALL_CHECK_INTERVAL);
-            let mut parked = self.parked();
-            if let Some(driver) = parked.take_if(|driver| Some(driver.parkings) == seen) {
+            self.watchdog.wait().expect("reading a timer fails only if the buffer is too short");
+            if let Some(driver) = self.parked().take() {
                 return driver;
             }
-            seen = parked.as_ref().map(|driver| driver.parkings);
         }
     }
 
     /// Drives the services until the other thread has taken them over.
     fn drive(&self, mut driver: Box<Driver>) {
-        driver.members.retain(Option::is_some);
         loop {
             let now = self.clock.now();
-            let mut work = self.admit(&mut driver, now);
-            let mut deadline: Option<Nanos> = None;
-            let mut at = 0;
-            while let Some(mut member) = driver.members.get_mut(at).and_then(Option::take) {
-                let result;
-                if member.may_block {
-                    driver.parkings += 1;
-                    let parking = driver.parkings;
-                    *self.parked() = Some(driver);
-                    result = member.cycle(now);
-                    let Some(back) = self.parked().take_if(|driver| driver.parkings == parking) else {
-                        // The receiver ends with the process only.
-                        let _ = self.thread.services.send(Arrival::Back(member, result));
-                        return self.thread.wake();
-                    };
-                    driver = back;
-                } else {
-                    result = member.cycle(now);
-                }
-                match result {
-                    Ok(done) => {
-                        work += done;
-                        deadline = deadline.into_iter().chain(member.running.next_deadline(now)).min();
-                        driver.members[at] = Some(member);
-                        at += 1;
-                    }
-                    Err(result) => {
-                        driver.members.remove(at);
-                        self.end(&mut driver, *member, result);
-                        work += 1;
-                    }
-                }
+            if driver.idle.waker().take() {
+                self.admit(&mut driver, now);
+                driver.members.iter_mut().flatten().for_each(|member| member.due = now);
             }
+            let Some(kept) = self.run_ready(driver, now) else { return };
+            driver = kept;
             self.outbox.flush();
-            if let Err(error) = driver.idle.idle(work, now, deadline) {
+            driver.idle.clear_wakeups();
+            let members = || driver.members.iter().flatten();
+            let is_woken = driver.idle.waker().is_woken() || members().any(|it| it.waker.is_woken());
+            let deadline = members().map(|member| member.due).min();
+            if let Err(error) = driver.idle.idle(is_woken.into(), now, deadline) {
                 tracing::error!(%error, "cannot wait for sockets");
             }
         }
     }
 
-    /// Takes new services, and those that are back. Returns their number.
-    fn admit(&self, driver: &mut Driver, now: Nanos) -> usize {
-        let mut count = 0;
+    /// Gives one cycle to each service that has work. Returns `None` if the standby took the driver meanwhile.
+    fn run_ready(&self, mut driver: Box<Driver>, now: Nanos) -> Option<Box<Driver>> {
+        for at in 0..driver.members.len() {
+            let is_ready = |member: &mut Box<Member>| member.waker.take() || member.due <= now;
+            let Some(mut member) = driver.members[at].take_if(is_ready) else { continue };
+            let result;
+            if member.may_block {
+                let parking = self.park(driver);
+                result = member.cycle(now);
+                let Some(back) = self.parked().take_if(|driver| driver.parkings == parking) else {
+                    // The receiver lives as long as the process.
+                    let _ = self.thread.services.send(Arrival::Back(member, result));
+                    self.thread.wake();
+                    return None;
+                };
+                driver = back;
+            } else {
+                result = member.cycle(now);
+            }
+            match result {
+                None => driver.members[at] = Some(member),
+                Some(result) => self.end(&mut driver, *member, result),
+            }
+        }
+        Some(driver)
+    }
+
+    /// Leaves the driver where the standby finds it if the next cycle blocks. Returns the number of this parking.
+    fn park(&self, mut driver: Box<Driver>) -> u64 {
+        // Lock first: if the watchdog expires while this thread is suspended here, the standby must wait for the
+        // driver instead of finding none and going back to sleep.
+        let mut parked = self.parked();
+        let now = self.clock.now();
+        if now.since(driver.watchdog_set_at).0 >= STALL_TIMEOUT.0 / 2 {
+            self.watchdog.set(STALL_TIMEOUT).expect("setting a timer fails only for an invalid time");
+            driver.watchdog_set_at = now;
+        }
+        driver.parkings += 1;
+        parked.insert(driver).parkings
+    }
+
+    /// Adds new services, and those that are back from a blocked cycle.
+    fn admit(&self, driver: &mut Driver, now: Nanos) {
+        driver.members.retain(Option::is_some);
         while let Ok(arrival) = driver.arrivals.try_recv() {
-            count += 1;
-            let member = match arrival {
+            match arrival {
                 Arrival::New(SharedService { node, order, may_block, service, shutdown, abort, health }) => {
                     health::set_current(health);
                     let mut running = RunningService::new(service, shutdown, health, now);
-                    if let Err(error) = driver.idle.watch(&running.descriptors()) {
-                        // It works without, since each thread reads all sockets now and then.
-                        tracing::error!(%error, "cannot wait for some sockets of this node: it answers late");
-                    }
-                    running.service.on_start(&driver.idle);
-                    Box::new(Member { node, order, may_block, abort, running })
+                    let waker = driver.idle.watch(&running.descriptors());
+                    running.service.on_start(&waker);
+                    let member = Member { node, order, may_block, abort, running, waker, due: now };
+                    driver.members.push(Some(Box::new(member)));
                 }
-                Arrival::Back(member, Ok(_)) => member,
-                Arrival::Back(member, Err(result)) => {
-                    self.end(driver, *member, result);
-                    continue;
-                }
-            };
-            let at = driver
-                .members
-                .partition_point(|other| other.as_ref().is_none_or(|other| other.order <= member.order));
-            driver.members.insert(at, Some(member));
+                Arrival::Back(member, None) => driver.members.push(Some(member)),
+                Arrival::Back(member, Some(result)) => self.end(driver, *member, result),
+            }
         }
-        count
+        driver.members.sort_by_key(|member| member.as_ref().map(|member| member.order));
     }
 
     fn end(&self, driver: &mut Driver, member: Member, result: Result<(), ServiceFailure>) {
         driver.idle.unwatch(&member.running.descriptors());
+        // A gateway that relied on this node's events must now ask to be woken by other hosts.
+        self.thread.wake();
         (self.on_end)(EndedService { node: member.node, service: member.running.service, result });
     }
 }
@@ -292,6 +320,7 @@ mod tests {
     use crate::Duty;
     use std::os::fd::RawFd;
     use std::sync::mpsc::{SyncSender, sync_channel};
+    use std::time::Duration;
 
     /// Each cycle waits until the test has received it.
     struct Reporting(SyncSender<()>, bool);

@@ -337,7 +337,7 @@ pub(super) fn run(args: &HostArgs) -> anyhow::Result<()> {
                 stream.set_nonblocking(true)?;
                 // A descriptor of an earlier client may have had the same number.
                 idle.unwatch(&[stream.as_raw_fd()]);
-                idle.watch(&[stream.as_raw_fd()])?;
+                idle.watch(&[stream.as_raw_fd()]);
                 let (input, replies) = (vec![0; READ_BUFFER], Replies::default());
                 host.sessions.push(Some(Session { stream, input, filled: 0, replies }));
             }

@@ -1,5 +1,6 @@
 //! The disk of a logger. What was written survives the process; what was synced survives a power cut.
 
+use crate::commit_thread::CommitThread;
 use crate::random::Random;
 use crate::simulation::{PAUSE, SimEvent, Simulation};
 use crate::trace;
@@ -426,6 +427,10 @@ impl<W: Workload> Simulation<W> {
         Some(Rc::clone(if log == Content::Frames as usize { &disk.frames } else { &disk.events }))
     }
 
+    fn commit_thread(&mut self, at: usize, log: usize) -> Option<&mut CommitThread> {
+        self.hosts[at].commit_thread.as_mut().filter(|_| log == Content::Frames as usize)
+    }
+
     /// The sync thread of a logger looks whether there is something to sync.
     pub(crate) fn begin_sync(&mut self, at: usize, starts: u64) {
         if self.hosts[at].starts != starts || self.hosts[at].process.is_none() {
@@ -437,6 +442,7 @@ impl<W: Workload> Simulation<W> {
             let Some(syncing) = stored.and_then(|stored| stored.borrow().begin_sync()) else { continue };
             if self.hosts[at].syncing[log].is_none() {
                 self.hosts[at].syncing[log] = Some(syncing);
+                self.commit_thread(at, log).into_iter().for_each(CommitThread::begin_sync);
                 let takes = timing.sync.0 + self.random.tailed(timing.jitter).0;
                 let takes = takes * self.hosts[at].disk_slowness;
                 self.schedule(self.now.saturating_add(Nanos(takes)), SimEvent::SyncDone(at, starts, log));
@@ -457,7 +463,11 @@ impl<W: Workload> Simulation<W> {
             stored.borrow_mut().fails = false;
         }
         if stored.borrow_mut().end_sync(syncing) {
-            self.wake(at, 0, PAUSE);
+            let is_frozen = self.now < self.hosts[at].frozen_until;
+            match self.commit_thread(at, log) {
+                Some(thread) if !is_frozen => thread.finish_sync(Seq(stored.borrow().synced as u64)),
+                _ => self.wake(at, 0, PAUSE),
+            }
             return;
         }
         trace::set_context(self.now, &self.hosts[at].name);

@@ -31,6 +31,7 @@
 pub mod catch_up;
 mod checks;
 pub mod clock;
+mod commit_thread;
 mod connections;
 pub mod disk;
 pub mod engine_io;

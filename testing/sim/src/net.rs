@@ -15,8 +15,6 @@ use wire::Nanos;
 
 /// The longest datagram that a link carries.
 pub const MTU: usize = 1_472;
-/// A socket that does not wake its reader is read at least this often, as with `node::Idle`.
-const POLL_INTERVAL: Nanos = Nanos::from_millis(50);
 /// The first port for sockets without one of their own.
 const FIRST_FREE_PORT: u16 = 40_000;
 
@@ -100,14 +98,12 @@ struct Endpoint {
     waking: bool,
     /// Whether the reader has polled the socket and not yet read everything.
     polled: bool,
-    /// When the queue was last read empty.
-    emptied: Nanos,
 }
 
 impl Endpoint {
     /// Whether the reader notices waiting datagrams.
-    fn is_due(&self, now: Nanos) -> bool {
-        self.waking || self.polled || now.since(self.emptied) >= POLL_INTERVAL
+    fn is_due(&self) -> bool {
+        self.waking || self.polled
     }
 }
 
@@ -222,8 +218,8 @@ impl Network {
         };
         let address = SocketAddr::V4(SocketAddrV4::new(*address.ip(), port));
         let id = self.endpoints.len();
-        let (queue, emptied) = (VecDeque::new(), self.now);
-        let endpoint = Endpoint { host, reader, address, queue, waking: true, polled: false, emptied };
+        let queue = VecDeque::new();
+        let endpoint = Endpoint { host, reader, address, queue, waking: true, polled: false };
         self.endpoints.push(Some(endpoint));
         let here = self.by_address.entry(address).or_default();
         assert!(here.is_empty() || address.ip().is_multicast(), "{address} is bound twice");
@@ -249,15 +245,14 @@ impl Network {
 
     /// Takes the next datagrams out of a socket, at most a batch.
     pub fn take(&mut self, socket: SocketId, most: usize, into: &mut Vec<Rc<Datagram>>) {
-        let now = self.now;
         if let Some(endpoint) = &mut self.endpoints[socket] {
-            if !endpoint.is_due(now) {
+            if !endpoint.is_due() {
                 return;
             }
             let count = endpoint.queue.len().min(most);
             into.extend(endpoint.queue.drain(..count));
             if endpoint.queue.is_empty() {
-                (endpoint.polled, endpoint.emptied) = (false, now);
+                endpoint.polled = false;
             }
         }
     }
@@ -274,7 +269,7 @@ impl Network {
     pub fn is_readable(&self, socket: SocketId) -> bool {
         self.endpoints[socket]
             .as_ref()
-            .is_some_and(|endpoint| endpoint.is_due(self.now) && !endpoint.queue.is_empty())
+            .is_some_and(|endpoint| endpoint.is_due() && !endpoint.queue.is_empty())
     }
 
     /// Handles that the reader polls a socket that does not wake it.

@@ -2,6 +2,7 @@
 
 use crate::catch_up::CatchUpFetch;
 use crate::clock::Clock;
+use crate::commit_thread::CommitThread;
 use crate::connections::{ClientConnection, ClientInput};
 use crate::disk::{Disk, SyncInProgress};
 use crate::engine_io::{BackgroundWork, EngineFetch, FetchPurpose};
@@ -23,6 +24,7 @@ use engine::{FencedTwice, PoisonInMemory, Poisoned};
 use gateway::{ClientEvent, ClientOutput, ConnectionId};
 use logger::Unsynced;
 use node::Configuration;
+use node::configuration::Durability;
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
@@ -101,6 +103,7 @@ pub(crate) struct SimHost<W: Workload> {
     /// A gateway: what its clients have sent and it has not read.
     pub(crate) inbox: VecDeque<(Connection, ClientInput)>,
     pub(crate) syncing: [Option<SyncInProgress>; 2],
+    pub(crate) commit_thread: Option<CommitThread>,
     /// Factor on the duration of a sync.
     pub(crate) disk_slowness: u64,
     /// The process is not started again before this time.
@@ -198,6 +201,7 @@ impl<W: Workload> Simulation<W> {
                 frozen_until: Nanos(0),
                 inbox: VecDeque::new(),
                 syncing: [None; 2],
+                commit_thread: None,
                 disk_slowness: 1,
                 down_until: Nanos(0),
                 leads: None,
@@ -353,7 +357,10 @@ impl<W: Workload> Simulation<W> {
                 }
             }
             SimEvent::SyncBegins(at, starts) => self.begin_sync(at, starts),
-            SimEvent::SyncDone(at, starts, log) => self.finish_sync(at, starts, log),
+            SimEvent::SyncDone(at, starts, log) => {
+                self.finish_sync(at, starts, log);
+                self.check_acks()?;
+            }
             SimEvent::EngineFetch(at, purpose, nth) => return self.continue_engine_fetch(at, purpose, nth),
             SimEvent::CatchUp(at, nth) => self.continue_catch_up(at, nth),
             SimEvent::Recall(at, starts) => self.recall_events(at, starts),
@@ -437,7 +444,13 @@ impl<W: Workload> Simulation<W> {
             &host.background,
             member,
         );
-        let process = process.map_err(|error| broken("start", format_args!("{}: {error:#}", host.name)))?;
+        let mut process =
+            process.map_err(|error| broken("start", format_args!("{}: {error:#}", host.name)))?;
+        if let Process::Logger(node) = &mut process
+            && configuration.log.durability == Durability::Synced
+        {
+            host.commit_thread = Some(CommitThread::new(node.delegate_acks(), network));
+        }
         trace::log(format_args!("starts, token {}", host.token));
         if let Some(disk) = &mut self.disks[at] {
             disk.opened();
@@ -458,6 +471,7 @@ impl<W: Workload> Simulation<W> {
     pub(crate) fn crash(&mut self, at: usize) {
         let host = &mut self.hosts[at];
         host.process = None;
+        host.commit_thread = None;
         host.is_repairing = false;
         host.engine_fetches = [None; 2];
         host.catch_up_fetch = None;

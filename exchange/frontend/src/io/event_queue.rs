@@ -7,7 +7,9 @@
 
 use identifiers::{AppliedEvents, IdEvent};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 use wire::Seq;
 
 /// Events are sent together once this many have accumulated.
@@ -24,13 +26,15 @@ pub(super) fn event_queue(room: usize) -> (EventSender, EventReceiver) {
         last_revoked: 0.into(),
         limit: u64::MAX.into(),
     });
+    let (notify, arrivals) = sync_channel(1);
     let sender = EventSender {
+        notify,
         batch: Vec::with_capacity(2 * BATCH_EVENTS),
         room,
         shared: Arc::clone(&shared),
         last: 0,
     };
-    (sender, EventReceiver { events: Vec::with_capacity(room), next: 0, shared, continues: None })
+    (sender, EventReceiver { events: Vec::with_capacity(room), next: 0, shared, arrivals, continues: None })
 }
 
 /// The queued events, and the watermarks by which the gateway flags events as dropped, revoked or
@@ -48,6 +52,8 @@ struct Shared {
 
 /// The sending half of the queue, used by the gateway's thread.
 pub(super) struct EventSender {
+    /// Ends [`EventReceiver::wait`].
+    pub(super) notify: SyncSender<()>,
     /// Events that are not sent yet.
     batch: Vec<IdEvent>,
     room: usize,
@@ -81,6 +87,9 @@ impl EventSender {
                 self.shared.last_dropped.store(self.last, Ordering::Relaxed);
             }
             self.batch.clear();
+            drop(queued);
+            // If the channel is full, the receiver has a notification already.
+            let _ = self.notify.try_send(());
         }
     }
 
@@ -103,6 +112,7 @@ pub(super) struct EventReceiver {
     events: Vec<IdEvent>,
     next: usize,
     shared: Arc<Shared>,
+    arrivals: Receiver<()>,
     /// The last event that was handled.
     continues: Option<AppliedEvents>,
 }
@@ -113,6 +123,13 @@ impl EventReceiver {
     /// The loggers cannot reveal this while their journals are still shorter than the index.
     pub(super) fn contradicts(&self, applied: AppliedEvents) -> bool {
         self.continues.is_some_and(|seen| seen.last <= applied.last && seen.cause.epoch > applied.cause.epoch)
+    }
+
+    /// Blocks until events are sent or `timeout` has passed. Returns false at once if the caller must poll
+    /// instead, because events are waiting for their confirmation or the sender is gone.
+    pub(super) fn wait(&self, timeout: Duration) -> bool {
+        self.next == self.events.len()
+            && self.arrivals.recv_timeout(timeout) != Err(RecvTimeoutError::Disconnected)
     }
 
     /// The number of events in the shared queue.

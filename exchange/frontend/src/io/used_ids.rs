@@ -26,6 +26,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::mpsc::SyncSender;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use wire::batch::FirstAnswer;
@@ -48,6 +49,8 @@ const BEHIND_EVENTS: usize = MERGED_IDS / 2;
 /// either interval. Polling spares the gateway's thread the cost of waking this one.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(2);
 const IDLE_QUEUE_INTERVAL: Duration = Duration::from_millis(25);
+/// After an idle interval without events, the thread blocks until the next one, but at most this long.
+const LONGEST_WAIT: Duration = Duration::from_millis(500);
 /// The delay before retrying a failed disk write.
 const WRITE_RETRY: Nanos = Nanos::SECOND;
 /// How often the index state is saved, if it has changed. A restart replays the events since the last save.
@@ -141,6 +144,8 @@ impl UsedIdIndex for GatewayIds {
 #[derive(Debug)]
 pub(crate) struct IdIndexWriter {
     thread: JoinHandle<()>,
+    /// Wakes the thread if it is waiting for events.
+    notify: SyncSender<()>,
     clock: Clock,
 }
 
@@ -149,6 +154,7 @@ impl IdIndexWriter {
     pub(crate) fn finish(self) {
         let until = self.clock.now().saturating_add(LAST_WRITE_TIMEOUT);
         while !self.thread.is_finished() && self.clock.now() < until {
+            let _ = self.notify.try_send(());
             std::thread::park_timeout(FINISH_INTERVAL);
         }
     }
@@ -177,6 +183,7 @@ pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(Gateway
         while catch_unwind(AssertUnwindSafe(|| thread.run(&mut queue))).is_err() && thread.wait(OPEN_RETRY) {}
     };
     let thread = std::thread::Builder::new().name("ids".to_owned()).spawn(node::health::inherit(run))?;
+    let notify = sender.notify.clone();
     let ids = GatewayIds {
         reader: IdReader::new(published),
         events: commit_gate.then_some(sender),
@@ -185,7 +192,7 @@ pub(crate) fn start(started: &Started, commit_gate: bool) -> io::Result<(Gateway
         indexed,
         is_verified,
     };
-    Ok((ids, IdIndexWriter { thread, clock: started.clock }))
+    Ok((ids, IdIndexWriter { thread, notify, clock: started.clock }))
 }
 
 #[derive(Clone, Debug, Default)]
@@ -325,6 +332,8 @@ impl IdIndexThread {
         let Started { clock, shutdown, .. } = &self.started;
         node::health::current().set_problem(PROBLEM, None);
         let mut follower = None;
+        // Whether the previous step found no events in the queue and left nothing to merge.
+        let mut is_quiet = false;
         let (mut write_at, mut received_at) = (Nanos(0), clock.now());
         let (mut saved, mut save_at) = (ids.applied(), received_at.saturating_add(SAVE_INTERVAL));
         background::run(|| {
@@ -332,6 +341,7 @@ impl IdIndexThread {
                 return Ok(Progress::Done);
             }
             let mut is_idle = true;
+            let was_quiet = std::mem::take(&mut is_quiet);
             let mut is_verified =
                 self.is_verified.load(Ordering::Relaxed) || ids.applied().last == Outbound(0);
             if ids.is_full() {
@@ -343,7 +353,10 @@ impl IdIndexThread {
                 }
                 is_verified = true;
                 (is_idle, received_at) = (count == 0, clock.now());
-                std::thread::park_timeout(if is_idle { IDLE_QUEUE_INTERVAL } else { QUEUE_INTERVAL });
+                is_quiet = is_idle;
+                if !(was_quiet && is_idle && queue.wait(LONGEST_WAIT)) {
+                    std::thread::park_timeout(if is_idle { IDLE_QUEUE_INTERVAL } else { QUEUE_INTERVAL });
+                }
             } else if !is_verified && queue.contradicts(ids.applied()) {
                 tracing::warn!(
                     "the index of used client order ids is rebuilt: it has events that a restore or a recovery gave up"
@@ -387,7 +400,7 @@ impl IdIndexThread {
                 }
                 let merged_ids = if is_idle { MERGED_IDS_IF_IDLE } else { MERGED_IDS };
                 match written.and_then(|()| ids.write(merged_ids)) {
-                    Ok(_) => {}
+                    Ok(has_more) => is_quiet &= !has_more,
                     Err(IdIndexError::Unwritable(error)) => {
                         write_at = now.saturating_add(WRITE_RETRY);
                         let unwritten = ids.size().unwritten;

@@ -379,7 +379,7 @@ impl GapRepair {
     /// cover refused frames: the consumer must call [`GapRepair::drain`] when it has capacity.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {
-        if self.expected >= self.known_end {
+        if !self.has_gap() {
             return None;
         }
         let reordered = self
@@ -388,6 +388,13 @@ impl GapRepair {
         let retries =
             self.outstanding.iter().filter(|request| request.missing > 0).map(|request| request.retry_at);
         retries.chain(reordered).min()
+    }
+
+    /// Whether a frame that is known to exist has not arrived. Frames that only wait for the consumer need no
+    /// timer, which would wake the thread for nothing.
+    #[inline]
+    const fn has_gap(&self) -> bool {
+        (self.buffered as u64) < self.lag()
     }
 
     /// The sequence number of the next frame to deliver.
@@ -501,10 +508,7 @@ impl GapRepair {
         if self.reorder_timer.is_some_and(|timer| timer.end <= self.expected) {
             self.reorder_timer = None;
         }
-        if self.reorder_timer.is_none()
-            && self.expected < self.known_end
-            && self.requestable_end < self.known_end
-        {
+        if self.reorder_timer.is_none() && self.has_gap() && self.requestable_end < self.known_end {
             self.reorder_timer = Some(ReorderTimer { end: self.known_end, started_at: now });
         }
     }

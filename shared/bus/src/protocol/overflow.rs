@@ -3,8 +3,9 @@
 
 use std::collections::VecDeque;
 
-/// The number of frames per chunk. Memory is allocated and freed a chunk at a time.
-const CHUNK_FRAMES: usize = 4_096;
+/// The number of frames per chunk. Memory is allocated and freed a chunk at a time. A chunk spans several huge
+/// pages, because faulting in small ones would take longer than producing the burst.
+const CHUNK_FRAMES: usize = 32_768;
 
 /// Consecutive frames, end to end.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -74,8 +75,7 @@ impl Overflow {
                 self.chunks.pop_front();
                 self.first += CHUNK_FRAMES as u64;
             }
-            // Size the chunk from this frame, since the frames in a burst are mostly of the same kind.
-            let bytes = Vec::with_capacity(CHUNK_FRAMES * frame.len().min(wire::MAX_FRAME_LEN));
+            let bytes = memory::with_huge_pages(Vec::with_capacity(CHUNK_FRAMES * wire::MAX_FRAME_LEN));
             self.chunks.push_back(Chunk { bytes, bounds: vec![0] });
         }
         let chunk = self.chunks.back_mut().expect("one with room was just added");
@@ -114,19 +114,19 @@ mod tests {
     #[test]
     fn the_newest_frames_are_kept_up_to_the_limit_and_two_chunks_more() {
         let mut overflow = Overflow::default();
-        overflow.open(5_000);
-        for number in 7..30_000 {
+        overflow.open(40_000);
+        for number in 7..240_000 {
             overflow.push(number, &frame(number));
             let kept = number + 1 - overflow.first().unwrap();
-            assert!(kept >= (number - 6).min(5_000) && kept <= 5_000 + 2 * CHUNK_FRAMES as u64, "{kept}");
+            assert!(kept >= (number - 6).min(40_000) && kept <= 40_000 + 2 * CHUNK_FRAMES as u64, "{kept}");
         }
         let first = overflow.first().unwrap();
-        for number in 0..31_000 {
-            let expected = (first..30_000).contains(&number).then(|| frame(number));
+        for number in 0..241_000 {
+            let expected = (first..240_000).contains(&number).then(|| frame(number));
             assert_eq!(overflow.get(number), expected.as_deref(), "{number}");
         }
         overflow.close();
-        assert_eq!((overflow.first(), overflow.get(29_999)), (None, None));
+        assert_eq!((overflow.first(), overflow.get(239_999)), (None, None));
         (0..4).for_each(|_| overflow.free_some());
         assert!(overflow.dropped.is_empty());
     }

@@ -14,6 +14,7 @@ use crate::verdict::Verdict;
 use quinn_udp::UdpSocketState;
 use std::io;
 use std::net::{SocketAddrV4, UdpSocket};
+use std::os::fd::{AsRawFd, RawFd};
 use std::sync::{Arc, Mutex, Weak};
 
 static GROUPS: Mutex<Vec<Weak<Group>>> = Mutex::new(Vec::new());
@@ -78,6 +79,11 @@ impl Membership {
         (self.0.address, self.0.opened.receive_buffer)
     }
 
+    /// The descriptor of which each member holds a duplicate.
+    pub(crate) fn original(&self) -> RawFd {
+        self.0.opened.socket.as_raw_fd()
+    }
+
     /// Registers `mailbox` to receive every future batch, until the mailbox is closed.
     pub(crate) fn deliver_to(&self, mailbox: &Arc<Mailbox>) {
         lock(&self.0.reading).mailboxes.push(Arc::clone(mailbox));
@@ -96,16 +102,15 @@ impl Membership {
             return read;
         }
         mailboxes.retain(|mailbox| mailbox.is_open());
-        // Mark the descriptors of all members with wake-ups enabled as drained. Their mailboxes notify them
-        // of this batch, so they can skip their own system call.
-        let woken =
-            || mailboxes.iter().map(|mailbox| mailbox.descriptor).filter(|it| readiness::wakes_reader(*it));
-        woken().for_each(readiness::mark_drained);
+        // The other members get this batch through their mailboxes, so they can skip their own system call.
+        let descriptors = || mailboxes.iter().map(|mailbox| mailbox.descriptor);
+        descriptors().for_each(readiness::mark_drained_by_other);
         let batch = pool.write(|batch| {
             read = reader.read(socket, |from, bytes| batch.push(from, bytes, Verdict::default()));
         });
         if read.as_ref().is_ok_and(|read| read.has_more) {
-            woken().for_each(readiness::schedule_read);
+            // The deliveries below wake the members.
+            descriptors().for_each(|descriptor| _ = readiness::report(descriptor));
         } else {
             *drained_in = cycle;
         }

@@ -138,10 +138,12 @@ impl GroupSocket {
 }
 
 impl Socket for GroupSocket {
+    #[inline]
     fn recv(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> io::Result<usize> {
         each!(self, socket => Socket::recv(socket, show))
     }
 
+    #[inline]
     fn recv_shared(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
         each!(self, socket => Socket::recv_shared(socket, show))
     }
@@ -179,6 +181,7 @@ impl Socket for GroupSocket {
         each!(self, socket => Socket::descriptors(socket, out));
     }
 
+    #[inline]
     fn set_wakeups(&mut self, enabled: bool) {
         each!(self, socket => Socket::set_wakeups(socket, enabled));
     }
@@ -188,11 +191,16 @@ impl Socket for GroupSocket {
         each!(self, socket => Socket::schedule_read(socket));
     }
 
+    fn force_read(&mut self) {
+        each!(self, socket => Socket::force_read(socket));
+    }
+
     #[inline]
     fn may_have_data(&self) -> bool {
         each!(self, socket => Socket::may_have_data(socket))
     }
 
+    #[inline]
     fn poll_interval(&self) -> Option<Nanos> {
         each!(self, socket => Socket::poll_interval(socket))
     }

@@ -19,9 +19,9 @@ use crate::readiness::{self, Wakeups};
 use crate::shared_memory::{self, PeerSockets};
 use crate::transport::ShowShared;
 use crate::verdict::Verdict;
+use crate::{Reader, Waker};
 use socket2::{SockFilter, SockRef};
 use std::collections::BTreeMap;
-use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -33,7 +33,7 @@ const MAX_MAILBOX_BYTES: usize = 16 << 20;
 /// A sender clears its route cache when it grows beyond this many destinations.
 const MAX_ROUTES: usize = 16;
 /// The sentinel index for a thread or socket that has no slot in shared memory.
-const NOT_SHARED: usize = usize::MAX;
+pub(crate) const NOT_SHARED: usize = usize::MAX;
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 /// The registry's generation counter. Incrementing it invalidates senders' cached routes.
@@ -96,82 +96,19 @@ pub(crate) fn mailboxes_of(reader: &Arc<Reader>) -> Vec<(SocketAddrV4, Arc<Mailb
     let registry = lock(&REGISTRY);
     let open = registry.members.iter().filter_map(|member| Some((member.address, member.open_mailbox()?)));
     let is_own = |mailbox: &Mailbox| {
-        lock(&mailbox.content).reader.as_ref().is_some_and(|other| Arc::ptr_eq(other, reader))
+        lock(&mailbox.content).waker.as_ref().is_some_and(|waker| Arc::ptr_eq(&waker.reader, reader))
     };
     open.filter(|(_, mailbox)| is_own(mailbox)).collect()
 }
 
-/// A handle with which in-process senders wake a thread that reads sockets.
-pub struct Reader {
-    /// The thread's slot in shared memory, or `NOT_SHARED`.
-    slot: AtomicUsize,
-    is_asleep: AtomicBool,
-    /// Datagrams have arrived since the thread began to read its sockets.
-    has_mail: AtomicBool,
-    wake: Box<dyn Fn() + Send + Sync>,
-}
-
-impl fmt::Debug for Reader {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Reader").field("is_asleep", &self.is_asleep).finish_non_exhaustive()
-    }
-}
-
-impl Reader {
-    /// Creates a handle that calls `wake` to wake the thread.
-    pub fn new(wake: impl Fn() + Send + Sync + 'static) -> Self {
-        Self {
-            slot: AtomicUsize::new(NOT_SHARED),
-            is_asleep: AtomicBool::new(false),
-            has_mail: AtomicBool::new(false),
-            wake: Box::new(wake),
-        }
-    }
-
-    /// Records the thread's slot in shared memory.
-    pub(crate) fn set_slot(&self, slot: Option<usize>) {
-        self.slot.store(slot.unwrap_or(NOT_SHARED), Ordering::Relaxed);
-    }
-
-    /// Call this before reading all of the thread's sockets. It clears the pending-mail flag, since those
-    /// reads cover everything delivered so far.
-    pub fn begin_cycle(&self) {
-        readiness::begin_cycle();
-        self.has_mail.swap(false, Ordering::SeqCst);
-    }
-
-    /// Call this before the thread sleeps. Returns `false` if datagrams have arrived since the previous call
-    /// or [`Reader::begin_cycle`], in which case the thread must read its sockets again instead.
-    pub fn may_sleep(&self) -> bool {
-        self.is_asleep.store(true, Ordering::SeqCst);
-        if self.has_mail.swap(false, Ordering::SeqCst) {
-            self.is_asleep.store(false, Ordering::SeqCst);
-            return false;
-        }
-        true
-    }
-
-    /// Call this when the thread resumes after sleeping.
-    pub fn awake(&self) {
-        self.is_asleep.store(false, Ordering::Relaxed);
-    }
-
-    fn notify(&self) {
-        self.has_mail.store(true, Ordering::SeqCst);
-        if self.is_asleep.load(Ordering::SeqCst) && self.is_asleep.swap(false, Ordering::SeqCst) {
-            (self.wake)();
-        }
-    }
-}
-
-/// Registers `reader` as the thread to wake when a datagram arrives for any of `descriptors`.
-pub fn set_reader(descriptors: &[RawFd], reader: Option<&Arc<Reader>>) {
+/// Registers the node to wake when a datagram arrives for any of `descriptors`.
+pub fn set_waker(descriptors: &[RawFd], waker: Option<&Waker>) {
     for member in &lock(&REGISTRY).members {
         if let Some(mailbox) = member.open_mailbox()
             && descriptors.contains(&mailbox.descriptor)
         {
-            lock(&mailbox.content).reader = reader.cloned();
-            mailbox.share(member.address, reader.map(|reader| reader.slot.load(Ordering::Relaxed)));
+            lock(&mailbox.content).waker = waker.cloned();
+            mailbox.share(member.address, waker.map(|waker| waker.reader.slot()));
         }
     }
     count_change();
@@ -182,7 +119,7 @@ struct Content {
     batches: Vec<Arc<Datagrams>>,
     /// The total size of `batches`, in bytes.
     size: usize,
-    reader: Option<Arc<Reader>>,
+    waker: Option<Waker>,
     /// The group to which the socket currently publishes a stream, if any.
     published_group: Option<SocketAddr>,
 }
@@ -192,8 +129,6 @@ struct Content {
 pub(crate) struct Mailbox {
     pub(crate) descriptor: RawFd,
     content: Mutex<Content>,
-    /// Whether the next read should check this mailbox.
-    is_readable: AtomicBool,
     /// Whether the socket is closed. Cached routes can keep the mailbox alive, so new lookups must check this
     /// flag and skip it.
     is_closed: AtomicBool,
@@ -206,7 +141,7 @@ impl Mailbox {
     /// was queued and wake-ups are enabled.
     pub(crate) fn deliver(&self, batch: &Arc<Datagrams>) -> bool {
         let mut content = lock(&self.content);
-        let Content { batches, size, reader, .. } = &mut *content;
+        let Content { batches, size, waker, .. } = &mut *content;
         if *size + batch.size() > MAX_MAILBOX_BYTES {
             return false;
         }
@@ -214,10 +149,8 @@ impl Mailbox {
         batches.push(Arc::clone(batch));
         let wakes = readiness::wakeups(self.descriptor) != Wakeups::None;
         if wakes {
-            self.is_readable.store(true, Ordering::Release);
-            if let Some(reader) = reader {
-                reader.notify();
-            }
+            readiness::set_mail(self.descriptor, true);
+            waker.iter().for_each(Waker::wake);
         }
         wakes
     }
@@ -242,17 +175,18 @@ impl Mailbox {
         }
     }
 
-    /// Makes the next read check this mailbox.
-    pub(crate) fn schedule_read(&self) {
-        self.is_readable.store(true, Ordering::Release);
+    /// Wakes the reader for datagrams that arrived while its wake-ups were off.
+    pub(crate) fn announce_backlog(&self) {
+        let content = lock(&self.content);
+        let is_in_kernel = readiness::is_reported(self.descriptor) && readiness::report(self.descriptor);
+        if is_in_kernel || !content.batches.is_empty() {
+            readiness::set_mail(self.descriptor, true);
+            content.waker.iter().for_each(Waker::wake);
+        }
     }
 
     pub(crate) fn is_open(&self) -> bool {
         !self.is_closed.load(Ordering::Acquire)
-    }
-
-    pub(crate) fn is_readable(&self) -> bool {
-        self.is_readable.load(Ordering::Acquire)
     }
 }
 
@@ -296,7 +230,6 @@ impl Delivery {
         let mailbox = Arc::new(Mailbox {
             descriptor,
             content: Mutex::default(),
-            is_readable: AtomicBool::new(false),
             is_closed: AtomicBool::new(false),
             shared_at: AtomicUsize::new(NOT_SHARED),
         });
@@ -342,9 +275,9 @@ impl Delivery {
     pub(crate) fn has_publisher_in_thread(&mut self) -> bool {
         let changes = changes();
         if self.has_publisher.1 != changes {
-            let reader = lock(&self.mailbox.content).reader.clone();
+            let waker = lock(&self.mailbox.content).waker.clone();
             let group = Some(self.address.into());
-            let mut others = reader.iter().flat_map(mailboxes_of);
+            let mut others = waker.iter().flat_map(|waker| mailboxes_of(&waker.reader));
             self.has_publisher =
                 (others.any(|(_, other)| lock(&other.content).published_group == group), changes);
         }
@@ -353,12 +286,9 @@ impl Delivery {
 
     /// Drains the mailbox into `show` and returns the number of datagrams.
     pub(crate) fn receive(&mut self, show: ShowShared<'_>) -> usize {
-        if !self.mailbox.is_readable() {
-            return 0;
-        }
-        // Clear the flag before draining, so that the notification for a concurrent delivery is not lost.
-        self.mailbox.is_readable.store(false, Ordering::SeqCst);
         let mut content = lock(&self.mailbox.content);
+        // Senders set the flag under the same lock, so no notification is lost.
+        readiness::set_mail(self.mailbox.descriptor, false);
         std::mem::swap(&mut content.batches, &mut self.read);
         content.size = 0;
         drop(content);

@@ -17,3 +17,4 @@ pub mod shared_memory;
 pub mod socket;
 pub mod udp;
 pub(crate) mod unicast;
+pub(crate) mod waker;

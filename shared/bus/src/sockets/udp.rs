@@ -39,6 +39,8 @@ pub enum SendOutcome {
 #[derive(Debug)]
 pub struct DatagramSocket {
     socket: Arc<UdpSocket>,
+    /// The descriptor of `socket`, copied here because every cycle looks it up several times.
+    descriptor: RawFd,
     state: Arc<UdpSocketState>,
     address: SocketAddrV4,
     receive_buffer: usize,
@@ -116,8 +118,13 @@ impl DatagramSocket {
             options.key,
             members,
         )));
+        let descriptor = socket.as_raw_fd();
+        if let Reading::Shared(membership) = &reading {
+            readiness::set_shared_socket(descriptor, Some(membership.original()));
+        }
         Ok(Self {
             socket,
+            descriptor,
             state,
             address,
             receive_buffer,
@@ -163,9 +170,12 @@ impl DatagramSocket {
 
     /// Receives one batch, without injected faults.
     fn read(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
-        let (socket, descriptor) = ((&*self.socket, &*self.state), self.socket.as_raw_fd());
+        let (socket, descriptor) = ((&*self.socket, &*self.state), self.descriptor);
         if let Some(delivery) = &mut self.delivery {
-            let received = delivery.receive(show);
+            let received = if readiness::has_mail(descriptor) { delivery.receive(show) } else { 0 };
+            if delivery.is_internal() {
+                readiness::mark_drained(descriptor);
+            }
             if received > 0 || delivery.is_internal() {
                 return Ok(received);
             }
@@ -184,14 +194,13 @@ impl DatagramSocket {
                 if let Some(delivery) = &mut self.delivery {
                     // Check the mailbox even if this read found nothing: another member may already have
                     // moved the datagrams there.
-                    delivery.mailbox().schedule_read();
                     read.datagrams = read.datagrams.max(delivery.receive(show));
                 }
                 read
             }
         };
         if read.has_more {
-            readiness::schedule_read(descriptor);
+            readiness::force_read(descriptor);
         }
         Ok(read.datagrams)
     }
@@ -245,25 +254,28 @@ impl DatagramSocket {
         self.delivery.as_mut().is_none_or(|delivery| delivery.send(bytes, segment_len, to))
     }
 
+    #[inline]
     fn wake_for(&mut self, wakeups: Wakeups) {
-        let descriptor = self.as_raw_fd();
-        if wakeups == readiness::wakeups(descriptor) {
-            return;
-        }
-        readiness::set_wakeups(descriptor, wakeups);
-        if wakeups != Wakeups::None {
-            self.schedule_delivery();
-        }
-        if let Some(delivery) = &self.delivery {
-            delivery.mailbox().share_wakeups(readiness::wakes_reader(descriptor));
+        if wakeups != readiness::wakeups(self.descriptor) {
+            self.change_wakeups(wakeups);
         }
     }
 
-    /// Makes the next read check the in-process mailbox.
-    fn schedule_delivery(&self) {
-        if let Some(delivery) = &self.delivery {
-            delivery.mailbox().schedule_read();
+    fn change_wakeups(&mut self, wakeups: Wakeups) {
+        readiness::set_wakeups(self.descriptor, wakeups);
+        let Some(delivery) = &self.delivery else { return };
+        delivery.mailbox().share_wakeups(readiness::wakes_reader(self.descriptor));
+        if wakeups != Wakeups::None {
+            delivery.mailbox().announce_backlog();
         }
+    }
+
+    fn read_with_faults(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
+        let Some(mut faults) = self.faults.take() else { return self.read(show) };
+        let mut show = |from, bytes: &[u8]| show(from, bytes, &Verdict::default());
+        let received = self.read(&mut |from, bytes, _| faults.pass(from, bytes, &mut show));
+        self.faults = Some(faults);
+        received
     }
 }
 
@@ -271,27 +283,26 @@ impl Drop for DatagramSocket {
     /// Removes the descriptor from the readiness table: the kernel reuses its number for the next file that
     /// is opened.
     fn drop(&mut self) {
-        readiness::unwatch(self.as_raw_fd());
+        readiness::unwatch(self.descriptor);
+        readiness::set_shared_socket(self.descriptor, None);
     }
 }
 
 impl AsRawFd for DatagramSocket {
     fn as_raw_fd(&self) -> RawFd {
-        self.socket.as_raw_fd()
+        self.descriptor
     }
 }
 
 impl Socket for DatagramSocket {
+    #[inline]
     fn recv(&mut self, show: &mut dyn FnMut(SocketAddr, &[u8])) -> io::Result<usize> {
         Self::recv(self, show)
     }
 
+    #[inline]
     fn recv_shared(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
-        let Some(mut faults) = self.faults.take() else { return self.read(show) };
-        let mut show = |from, bytes: &[u8]| show(from, bytes, &Verdict::default());
-        let received = self.read(&mut |from, bytes, _| faults.pass(from, bytes, &mut show));
-        self.faults = Some(faults);
-        received
+        if self.may_have_data() { self.read_with_faults(show) } else { Ok(0) }
     }
 
     fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome> {
@@ -335,6 +346,7 @@ impl Socket for DatagramSocket {
         self.delivery.iter().for_each(|delivery| delivery.set_published_group(group));
     }
 
+    #[inline]
     fn set_wakeups(&mut self, enabled: bool) {
         self.wake_for(if enabled { Wakeups::All } else { Wakeups::None });
     }
@@ -346,16 +358,18 @@ impl Socket for DatagramSocket {
 
     #[inline]
     fn schedule_read(&mut self) {
-        self.schedule_delivery();
-        readiness::schedule_read(self.as_raw_fd());
+        readiness::set_mail(self.descriptor, self.delivery.is_some());
+        readiness::schedule_read(self.descriptor);
+    }
+
+    #[inline]
+    fn force_read(&mut self) {
+        self.schedule_read();
+        readiness::force_read(self.descriptor);
     }
 
     #[inline]
     fn may_have_data(&self) -> bool {
-        match &self.delivery {
-            Some(delivery) if delivery.mailbox().is_readable() => true,
-            Some(delivery) if delivery.is_internal() => false,
-            _ => readiness::may_be_readable(self.as_raw_fd()),
-        }
+        readiness::may_be_readable(self.descriptor) | readiness::has_mail(self.descriptor)
     }
 }

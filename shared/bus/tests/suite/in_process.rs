@@ -1,7 +1,7 @@
 //! Sockets of one process exchange datagrams without the kernel, and reach others through it.
 
-use bus::in_process::{self, Reader};
 use bus::{DatagramSocket, Destination, SendOutcome, Socket, SocketOptions, Transmit};
+use bus::{Reader, Waker, in_process};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsRawFd;
 use std::sync::Arc;
@@ -106,7 +106,7 @@ fn a_sleeping_reader_is_woken(sender: &mut DatagramSocket) {
         }))
     };
     let mut socket = DatagramSocket::bind(ANY_PORT, &SocketOptions::LOOPBACK).unwrap();
-    in_process::set_reader(&[socket.as_raw_fd()], Some(&reader));
+    in_process::set_waker(&[socket.as_raw_fd()], Some(&Waker::new(&reader)));
     let mut send = || sender.send_to(b"x", socket.local_addr().into()).unwrap();
     send();
     assert!(!reader.may_sleep(), "a datagram came while the thread was awake");

@@ -5,8 +5,8 @@ use super::peers::Peer;
 use super::segment::Next;
 use super::{HostLink, OwnMailboxes, ReaderSlot, link};
 use crate::datagrams::DatagramPool;
-use crate::in_process::{self, Reader};
 use crate::verdict::Verdict;
+use crate::{Reader, in_process};
 use std::io::{self, Read};
 use std::os::fd::{AsRawFd, RawFd};
 use std::sync::Arc;
@@ -40,7 +40,7 @@ struct Source {
 
 impl Inbox {
     /// Opens an inbox for `reader`'s thread, or returns `None` if shared memory is disabled. Call it before
-    /// [`in_process::set_reader`].
+    /// [`in_process::set_waker`].
     ///
     /// # Errors
     /// Fails if the wake-up pipe cannot be created. The thread's sockets then receive through the network.

@@ -18,7 +18,7 @@ use std::io::{BufRead, Write};
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use wire::Nanos;
@@ -27,9 +27,7 @@ use wire::Nanos;
 /// `LONGEST_DELAY`, and resets once the node has run for that long.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const LONGEST_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// How often the main thread checks for a shutdown request and for restarts that are due.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// If nodes are still running this long after a shutdown request, the process exits without waiting for them.
+/// Nodes that have not ended so long after the request are left behind.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
 
 /// The order in which roles are stopped. Gateways go first among the core roles, so that clients are logged
@@ -159,6 +157,8 @@ enum Event {
     Ended { node: String, result: anyhow::Result<()> },
     /// A line of standard input.
     Command(String),
+    /// A signal has asked the process to stop.
+    Signal,
 }
 
 /// The handles for controlling a running node.
@@ -223,6 +223,9 @@ impl HostProcess {
         let hosted: Vec<_> = configuration.nodes.iter().filter(|node| process.hosts(&node.name)).collect();
         let clock = node::args::start_process(&configuration, &hosted)?;
         let (sender, events) = channel();
+        let signals = sender.clone();
+        node::process::notify_on_stop_signals(move || drop(signals.send(Event::Signal)))
+            .context("cannot listen for signals")?;
         let mut host = Self {
             application,
             clock,
@@ -285,10 +288,12 @@ impl HostProcess {
         }
         let mut last_error = None;
         while !self.shutdown.requested() {
-            match self.events.recv_timeout(POLL_INTERVAL) {
-                Ok(event) => last_error = self.handle(event)?.or(last_error),
-                Err(RecvTimeoutError::Timeout) => {}
-                Err(RecvTimeoutError::Disconnected) => unreachable!("this process holds a sender"),
+            let restarts = self.nodes.values().filter_map(|node| match node.state {
+                State::Waiting(at) => Some(at),
+                State::Active(_) | State::Ended => None,
+            });
+            if let Some(event) = self.next_event(restarts.min().unwrap_or(Nanos(u64::MAX))) {
+                last_error = self.handle(event)?.or(last_error);
             }
             let now = self.clock.now();
             let due = |node: &&HostedNode| matches!(node.state, State::Waiting(at) if at <= now);
@@ -306,8 +311,11 @@ impl HostProcess {
         self.stop()
     }
 
-    /// Opens a node on a new thread, because opening can be slow. A node with a duty cycle then moves to its
-    /// shared thread.
+    fn next_event(&self, deadline: Nanos) -> Option<Event> {
+        self.events.recv_timeout(Duration::from_nanos(deadline.since(self.clock.now()).0)).ok()
+    }
+
+    /// Opens a node in a thread of its own, since that may take long. Then it works in its shared thread.
     fn start_node(&mut self, name: &str) -> anyhow::Result<()> {
         let Some(node) = self.nodes.get_mut(name) else { return Ok(()) };
         if node.began != Nanos(0) {
@@ -355,6 +363,7 @@ impl HostProcess {
             }
             Event::Ended { node, result } => Ok(self.handle_end(&node, result)),
             Event::Command(line) => self.obey(&line).map(|()| None),
+            Event::Signal => Ok(None),
         }
     }
 
@@ -458,7 +467,7 @@ impl HostProcess {
                     "{} do not stop: the process exits without them",
                     names.join(", ")
                 );
-                if let Ok(event) = self.events.recv_timeout(POLL_INTERVAL) {
+                if let Some(event) = self.next_event(until) {
                     self.handle(event)?;
                 }
             }

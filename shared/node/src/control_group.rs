@@ -209,9 +209,9 @@ impl<S: Socket> ControlGroup<S> {
     pub fn poll(&mut self, now: Nanos, on_message: &mut dyn FnMut(NodeId, Message)) -> io::Result<usize> {
         let granted_before = self.granted;
         if now >= self.schedule.next_read() {
-            // This read also happens after the node was suspended, so it processes the backlog before it can
-            // conclude that a peer is silent.
-            self.receiver.schedule_read();
+            // This holds for a node that was suspended too: it reads what arrived meanwhile before it judges
+            // that another node is silent.
+            self.receiver.force_read();
             if self.schedule.leader_heard_at.is_some() {
                 // A simulated node has no process, so its CPU time counts as zero.
                 let cpu_time = || self.health.map(|_| crate::clock::cpu_time()).unwrap_or_default();

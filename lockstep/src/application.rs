@@ -1,7 +1,7 @@
 //! The exchange as an application of the cluster.
 
-use crate::console::init::{self, NewCluster};
-use crate::console::welcome;
+use crate::commands::init::{self, NewCluster};
+use crate::commands::welcome;
 use anyhow::Context;
 use app::Agenda;
 use cluster::{Role, Schema};

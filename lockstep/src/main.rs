@@ -4,7 +4,7 @@
 #![forbid(unsafe_code)]
 
 mod application;
-mod console;
+mod commands;
 mod help;
 
 use application::TheExchange;
@@ -12,7 +12,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use cluster_console::{
     backup, disk, health, host, loggers, quarantine, recover, replay, status, up, with_environment,
 };
-use console::{configuration, copy_ids, credential, gateway, init, operator};
+use commands::{configuration, copy_ids, credential, gateway, init, operator};
 use launcher::stdout;
 use std::process::ExitCode;
 use testbed::{bench, demo, load};
@@ -70,9 +70,9 @@ enum Command {
     /// Runs one node of a cluster, or all nodes of a process, until it is stopped. For service managers.
     Node(host::HostArgs),
     /// Enters, cancels or shows orders, as a client of the binary protocol.
-    Order(console::client::OrderArgs),
+    Order(commands::client::OrderArgs),
     /// Moves money between two accounts, as a client of the binary protocol.
-    Transfer(console::client::TransferArgs),
+    Transfer(commands::client::TransferArgs),
     /// Shows the status of a running cluster.
     Status(status::StatusArgs),
     /// Prints the events of a running cluster, one per line: elections with their reasons, silent nodes,

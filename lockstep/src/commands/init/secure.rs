@@ -2,7 +2,7 @@
 //! a password for each session.
 
 use super::share_with_directory_group;
-use crate::console::operator::write_new_key;
+use crate::commands::operator::write_new_key;
 use anyhow::{Context, ensure};
 use gateway::credentials::{self, HashingCost};
 use node::Configuration;

@@ -33,7 +33,7 @@ pub(super) trait ExchangeClient {
 
 impl ExchangeClient for InstructionClient {
     fn add_listed(&mut self) -> bool {
-        let log = crate::console::configuration::definitions(self.configuration());
+        let log = crate::commands::configuration::definitions(self.configuration());
         log.map(|(log, _)| self.monitor.configuration.add_listed(&log)).is_ok()
     }
 

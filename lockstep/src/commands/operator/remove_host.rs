@@ -2,7 +2,7 @@
 //! supervisors' Raft log, and then removes the hosts from the configuration file.
 
 use super::{ClusterArgs, Identity, InstructionClient, nodes};
-use crate::console::init::remove_nodes::remove_nodes;
+use crate::commands::init::remove_nodes::remove_nodes;
 use anyhow::{Context, ensure};
 use cluster::{NodeOperation, OperatorRequest, Role};
 use node::{Configuration, NodeEntry, Voters};

@@ -23,8 +23,7 @@ pub(crate) struct TickBand {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct FeeTier {
-    /// Of an order that rested; below zero for a rebate, which is never more than the taker's fee in the same
-    /// trade.
+    /// Of an order that rested; below zero for a rebate, which is never more than the taker's fee in the same trade.
     pub(crate) maker_fee: String,
     /// Of an order that was filled on entry or in an auction.
     pub(crate) taker_fee: String,

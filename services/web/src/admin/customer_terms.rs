@@ -41,8 +41,8 @@ requests! {
         self_trade: Option<CustomerSelfTrade>,
     }
 
-    /// Sets the risk limits of customers' accounts that have none of their own. With `position`, `dayVolume`
-    /// or `openOrders`, only a customer's first account trades without limits of its own.
+    /// Sets the risk limits of customers' accounts that have none of their own. With `position`, `dayVolume` or `openOrders`, only a
+    /// customer's first account trades without limits of its own.
     pub(super) struct ChangeCustomerLimits {
         /// The instrument. Without it only `openOrders` can be set, for each instrument without such limits.
         symbol: Option<String>,

@@ -16,8 +16,7 @@ use wire::{
 };
 
 choice!(
-    /// Whether a participant's identity is verified. Only a verified one trades and pays; `suspended` also
-    /// cancels its orders.
+    /// Whether a participant's identity is verified. Only a verified one trades and pays; `suspended` also cancels its orders.
     Verification for terms::Verification { Pending, Verified, Suspended }
 );
 choice!(
@@ -34,11 +33,10 @@ choice!(
 );
 
 requests! {
-    /// Creates a participant with its first account, and optionally an API key, whose token is `secret` of
-    /// the answer.
+    /// Creates a participant with its first account, and optionally an API key, whose token is `secret` of the answer.
     pub(super) struct NewCustomer {
-        /// The name of its account, such as your id of the customer: up to 128 bytes. It is unique, so a
-        /// repetition creates nothing. The log keeps it for good, so it should be no personal data.
+        /// The name of its account, such as your id of the customer: up to 128 bytes. It is unique, so a repetition creates nothing.
+        /// The log keeps it for good, so it should be no personal data.
         account: String,
         /// A name of up to 16 characters of ASCII for reports.
         name: Option<String>,
@@ -93,13 +91,12 @@ requests! {
         overdraft: Option<bool>,
     }
 
-    /// Sets all risk limits of an account in one instrument. What is left out has no limit. From then on,
-    /// accounts that its owner opens trade only once they have limits too.
+    /// Sets all risk limits of an account in one instrument. What is left out has no limit. From then on, accounts that its owner
+    /// opens trade only once they have limits too.
     pub(super) struct ChangeLimits {
         /// The account's name or number.
         pub(super) account: String,
-        /// The instrument. Without it only `openOrders` can be set, for each instrument without limits of its
-        /// own.
+        /// The instrument. Without it only `openOrders` can be set, for each instrument without limits of its own.
         pub(super) symbol: Option<String>,
         /// The largest quantity of an order.
         pub(super) order_quantity: Option<String>,
@@ -140,8 +137,8 @@ requests! {
         key: String,
     }
 
-    /// Creates a session for FIX and the binary protocol, whose password is `secret` of the answer. For a
-    /// session that was created here, it sets a new password and logs its client out.
+    /// Creates a session for FIX and the binary protocol, whose password is `secret` of the answer. For a session that was created
+    /// here, it sets a new password and logs its client out.
     pub(super) struct ChangeSession {
         /// Its owner.
         participant: u32,

@@ -32,8 +32,7 @@ requests! {
     pub(super) struct AddAsset {
         /// Its code, of up to 8 characters.
         code: String,
-        /// The decimals of its smallest unit, up to 18. One that pays for an instrument needs those of a
-        /// price and a quantity together.
+        /// The decimals of its smallest unit, up to 18. One that pays for an instrument needs those of a price and a quantity together.
         decimals: u8,
     }
 
@@ -45,11 +44,9 @@ requests! {
         base: Option<String>,
         /// The asset that pays.
         quote: String,
-        /// The step of its prices, such as "0.01". Its decimals are those of all prices, unless
-        /// `priceDecimals` gives more.
+        /// The step of its prices, such as "0.01". Its decimals are those of all prices, unless `priceDecimals` gives more.
         tick: String,
-        /// The step of its quantities, such as "0.0001". Its decimals are those of all quantities, unless
-        /// `quantityDecimals` gives more.
+        /// The step of its quantities, such as "0.0001". Its decimals are those of all quantities, unless `quantityDecimals` gives more.
         lot: String,
         /// Allows a finer tick later.
         price_decimals: Option<u8>,
@@ -63,15 +60,13 @@ requests! {
         reference_price: Option<String>,
         /// Orders that are priced further from the reference price are rejected.
         collar: Option<String>,
-        /// A trade that would be further from the last price, in percent, begins an auction of two minutes
-        /// instead.
+        /// A trade that would be further from the last price, in percent, begins an auction of two minutes instead.
         corridor: Option<String>,
         /// Its first phase; by default that of the calendar, or `continuous`.
         phase: Option<NewPhase>,
     }
 
-    /// Changes the ticks, the lot or the fees of an instrument, or delists it. Open orders keep their prices,
-    /// places and fees.
+    /// Changes the ticks, the lot or the fees of an instrument, or delists it. Open orders keep their prices, places and fees.
     pub(super) struct ChangeInstrument {
         /// The instrument.
         symbol: String,
@@ -131,8 +126,8 @@ requests! {
         participant: Option<u32>,
     }
 
-    /// Raises a limit of the exchange, to at most four times its value. `lockstep raise-limit` allows more,
-    /// after it has checked the engines' memory.
+    /// Raises a limit of the exchange, to at most four times its value. `lockstep raise-limit` allows more, after it has checked the
+    /// engines' memory.
     pub(super) struct RaiseEngineLimit {
         /// Its name in `limits` of the overview.
         limit: String,

@@ -32,8 +32,7 @@ requests! {
         asset: String,
         /// How much.
         amount: String,
-        /// Required for an asset: your id of the movement, such as the bank's reference. It is executed once
-        /// under it.
+        /// Required for an asset: your id of the movement, such as the bank's reference. It is executed once under it.
         id: Option<String>,
     }
 }

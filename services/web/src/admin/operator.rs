@@ -47,8 +47,8 @@ const SIGN_IN_PREFIX: &str = "lockstep sign-in\0";
 /// What an operator signs so as not to send its key.
 #[derive(Serialize, ToSchema)]
 pub(super) struct SignIn {
-    /// Sign "lockstep sign-in", a zero byte and this. For 12 hours the bearer token is then this, a dot, and
-    /// the signature in Base64. Absent if the cluster lists no operators.
+    /// Sign "lockstep sign-in", a zero byte and this. For 12 hours the bearer token is then this, a dot, and the signature in Base64.
+    /// Absent if the cluster lists no operators.
     challenge: Option<String>,
 }
 

@@ -31,8 +31,7 @@ pub(crate) struct NewOrder {
     /// How much. An order has this or `amount`.
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$", example = "10")]
     quantity: Option<String>,
-    /// For how much money, without the fee: the order gets the largest quantity in whole lots that this pays
-    /// for.
+    /// For how much money, without the fee: the order gets the largest quantity in whole lots that this pays for.
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]
     amount: Option<String>,
     /// How long it stays; `day` if it is left out, and `immediateOrCancel` for market orders.
@@ -42,8 +41,7 @@ pub(crate) struct NewOrder {
     expire_time: Option<u64>,
     /// Reject it rather than have it match on entry.
     post_only: Option<bool>,
-    /// What happens if it would match another order of its participant; the participant's default if it is
-    /// left out.
+    /// What happens if it would match another order of its participant; the participant's default if it is left out.
     self_trade_prevention: Option<SelfTradePrevention>,
     /// Show only so much of it at a time.
     #[schema(pattern = r"^[0-9]+(\.[0-9]+)?$")]

@@ -188,8 +188,7 @@ pub(crate) struct Onboarding {
 pub(crate) struct Payment {
     /// Your id of it.
     id: String,
-    /// Of a deposit: open, paid, failed. Of a withdrawal: requested, pending, paid, refused, failed,
-    /// returned.
+    /// Of a deposit: open, paid, failed. Of a withdrawal: requested, pending, paid, refused, failed, returned.
     status: String,
     /// How much.
     amount: String,

@@ -233,8 +233,7 @@ pub(crate) fn json(body: &impl Serialize) -> Response {
 pub(crate) enum Format {
     /// For programs.
     Json,
-    /// For spreadsheets. A page has up to 10,000 lines. If more follow, the header `Lockstep-Next` has its
-    /// `next`.
+    /// For spreadsheets. A page has up to 10,000 lines. If more follow, the header `Lockstep-Next` has its `next`.
     Csv,
 }
 

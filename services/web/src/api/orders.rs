@@ -59,8 +59,7 @@ pub(crate) struct CancelledAll {
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CancelAllAfter {
-    /// Milliseconds until all open orders are cancelled, unless this request comes again. 0 turns the switch
-    /// off.
+    /// Milliseconds until all open orders are cancelled, unless this request comes again. 0 turns the switch off.
     #[schema(maximum = 86_400_000)]
     timeout: u64,
 }

@@ -49,8 +49,7 @@ pub(crate) enum Code {
     RequestInProgress,
     /// The Idempotency-Key was used for another request.
     IdempotencyKeyReused,
-    /// The trading day of the first attempt is over. This attempt did nothing, and the outcome of earlier
-    /// ones is unknown.
+    /// The trading day of the first attempt is over. This attempt did nothing, and the outcome of earlier ones is unknown.
     TradingDayEnded,
     // -- the exchange
     /// The web node does not have the present state. Nothing was done.

@@ -63,8 +63,8 @@ pub(crate) struct WalletBalance {
     pub(crate) available: String,
     /// What is reserved for open orders and holds.
     pub(crate) withheld: String,
-    /// All that it has paid; holds count once they are posted. Absent for an account that trades, and while
-    /// the web node lacks the history to compute it.
+    /// All that it has paid; holds count once they are posted. Absent for an account that trades, and while the web node lacks the
+    /// history to compute it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) debits: Option<String>,
     /// All that it has received. `credits` minus `debits` is `available` plus `withheld`.
@@ -464,8 +464,7 @@ pub(crate) struct Postings {
     pub(crate) postings: Vec<PostingView>,
     /// Where the next page begins; absent on the last one.
     pub(crate) next: Option<String>,
-    /// Pass it with a later `after`, to be told if a restore has undone these postings. Absent in the history
-    /// of one account.
+    /// Pass it with a later `after`, to be told if a restore has undone these postings. Absent in the history of one account.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) history: Option<String>,
     /// The cluster where the account is now, if it has moved. Its later changes are there.

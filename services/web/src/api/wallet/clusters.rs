@@ -239,8 +239,7 @@ pub(super) fn resolved(executed: Result<LedgerReport, Problem>) -> Result<Ledger
     })
 }
 
-/// Makes sure that no request with this id is executed from now on, and shows what became of the one that
-/// was.
+/// Makes sure that no request with this id is executed from now on, and shows what became of the one that was.
 #[utoipa::path(
     delete, path = "/v1/wallet/transfers/{transaction_id}", tag = "wallet", operation_id = "cancelTransfer",
     params(("transaction_id" = String, Path, description = "the id of the request", pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")),

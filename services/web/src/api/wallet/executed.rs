@@ -13,8 +13,8 @@ use wire::Money;
 /// A request that was executed, now or before.
 #[derive(Serialize, ToSchema)]
 pub(crate) struct Executed {
-    /// `success`; for another cluster also `pending`, and `failed` if it has rejected the money. A rejection
-    /// here has another HTTP status, and a `code`.
+    /// `success`; for another cluster also `pending`, and `failed` if it has rejected the money. A rejection here has another HTTP
+    /// status, and a `code`.
     #[serde(rename = "Status")]
     pub(crate) status: &'static str,
     /// The id of the request. For a post or void without a `transaction_id` of its own: that of the hold.

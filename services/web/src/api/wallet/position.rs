@@ -34,8 +34,7 @@ const NOTHING_READ: &str = "retry later, or ask another web node";
 #[derive(Clone, Copy, Debug, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub(crate) struct Freshness {
-    /// Include everything up to this position of the log, such as the `seq` of a write. Waits for up to 5
-    /// seconds.
+    /// Include everything up to this position of the log, such as the `seq` of a write. Waits for up to 5 seconds.
     #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
     min_seq: Option<u64>,
     /// Include everything that any node has answered before this request. Takes as long as a write.

@@ -17,8 +17,7 @@ pub(crate) struct NewAccount {
     /// The client's name for the request. It is executed once.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
     transaction_id: Option<String>,
-    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be
-    /// erased. Rules 6.
+    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
 }
 
@@ -49,12 +48,10 @@ pub(crate) struct BalanceTransfer {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128
-    /// bytes.
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
-    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be
-    /// erased. Rules 6.
+    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
     /// When it counts in the client's own books. Rules 6.
     #[schema(value_type = Option<Time>)]
@@ -85,15 +82,13 @@ pub(crate) struct NewHold {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128
-    /// bytes.
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
     /// Seconds after which the money is released; never without it.
     #[schema(minimum = 1)]
     timeout: Option<u32>,
-    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be
-    /// erased. Rules 6.
+    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
     /// When it counts in the client's own books. Rules 6.
     #[schema(value_type = Option<Time>)]
@@ -116,12 +111,10 @@ pub(crate) struct LegsTransfer {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128
-    /// bytes.
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
-    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be
-    /// erased. Rules 6.
+    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
     /// When it counts in the client's own books. Rules 6.
     #[schema(value_type = Option<Time>)]
@@ -195,12 +188,10 @@ pub(crate) struct NewReversal {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128
-    /// bytes.
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
-    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be
-    /// erased. Rules 6.
+    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
     /// When it counts in the client's own books. Rules 6.
     #[schema(value_type = Option<Time>)]
@@ -217,12 +208,10 @@ pub(crate) struct ReversalOf {
     /// A number for the client's own use.
     #[schema(maximum = 65535)]
     code: Option<u16>,
-    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128
-    /// bytes.
+    /// For the client's own use: a UUID or 32 hexadecimal digits, or from rules 7 any text of up to 128 bytes.
     #[schema(pattern = "^[^\\x00-\\x1f\\x7f-\\x9f]{1,128}$")]
     reference: Option<String>,
-    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be
-    /// erased. Rules 6.
+    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased. Rules 6.
     metadata: Option<BTreeMap<String, String>>,
     /// When it counts in the client's own books. Rules 6.
     #[schema(value_type = Option<Time>)]
@@ -261,12 +250,10 @@ pub(crate) struct NewLimits {
     /// The currency whose limits are replaced.
     #[schema(example = "USD")]
     currency: String,
-    /// No payment takes the available balance below this; below zero it is a credit limit. Zero without this
-    /// field.
+    /// No payment takes the available balance below this; below zero it is a credit limit. Zero without this field.
     #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-500")]
     min_balance: Option<String>,
-    /// No transfer takes the balance above this, holds in both directions included. No limit without this
-    /// field.
+    /// No transfer takes the balance above this, holds in both directions included. No limit without this field.
     #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "10000")]
     max_balance: Option<String>,
     /// The client's name for the request. It is executed once.
@@ -284,12 +271,10 @@ pub(crate) struct LimitsOf {
     /// The currency whose limits are replaced.
     #[schema(example = "USD")]
     currency: String,
-    /// No payment takes the available balance below this; below zero it is a credit limit. Zero without this
-    /// field.
+    /// No payment takes the available balance below this; below zero it is a credit limit. Zero without this field.
     #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "-500")]
     min_balance: Option<String>,
-    /// No transfer takes the balance above this, holds in both directions included. No limit without this
-    /// field.
+    /// No transfer takes the balance above this, holds in both directions included. No limit without this field.
     #[schema(pattern = r"^-?[0-9]{1,20}(\.[0-9]{1,18})?$", example = "10000")]
     max_balance: Option<String>,
     /// The client's name for the request. It is executed once.
@@ -301,8 +286,7 @@ pub(crate) struct LimitsOf {
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewMetadata {
-    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be
-    /// erased.
+    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     metadata: BTreeMap<String, String>,
     /// The client's name for the request. It is executed once.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]
@@ -316,8 +300,7 @@ pub(crate) struct MetadataOf {
     /// The account. It belongs to the key's owner.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$", example = "alice")]
     account: String,
-    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be
-    /// erased.
+    /// Strings for the client's own use, up to 1,024 bytes as JSON. They stay in the log and cannot be erased.
     metadata: BTreeMap<String, String>,
     /// The client's name for the request. It is executed once.
     #[schema(pattern = r"^[^\x00-\x1f\x7f-\x9f]{1,128}$")]

@@ -303,7 +303,7 @@ impl<S: IdStorage> IdIndex<S> {
         let same_kind = self.runs.iter().filter(|run| (run.age == Age::Lasting) == (age == Age::Lasting));
         let staying = same_kind.filter(|run| !merged.iter().any(|input| Arc::ptr_eq(input, &run.ids)));
         let taken = staying.map(|run| run.ids.filter_bytes()).sum();
-        Ok(RunWriter::new(number, file, (ids, age), filter::allowance(self.limits.filter_bytes, taken)))
+        Ok(RunWriter::new(number, file, ids, age, filter::allowance(self.limits.filter_bytes, taken)))
     }
 
     /// Deletes run files on a best-effort basis. Leftovers are deleted at the next start.

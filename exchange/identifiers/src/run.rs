@@ -251,7 +251,7 @@ pub(crate) struct RunWriter<F> {
 
 impl<F: IdFile> RunWriter<F> {
     /// Starts a run of at most `ids` ids, with a Bloom filter of at most `filter_bytes`.
-    pub(crate) fn new(number: u32, file: F, (ids, age): (u64, Age), filter_bytes: usize) -> Self {
+    pub(crate) fn new(number: u32, file: F, ids: u64, age: Age, filter_bytes: usize) -> Self {
         let layout = if age == Age::Lasting { Layout::WithAnswers } else { Layout::Plain };
         Self {
             number,
@@ -368,7 +368,7 @@ mod tests {
             answer: StoredAnswer([answer; 3]),
         };
         let mut writer = |number: u32, age| {
-            RunWriter::new(number, storage.create(&number.to_string()).unwrap(), (700, age), 1 << 12)
+            RunWriter::new(number, storage.create(&number.to_string()).unwrap(), 700, age, 1 << 12)
         };
         // Release 0.2 stored ledger ids without answers, in the layout of order ids. The two runs overlap, as
         // they can after a crash.

@@ -130,7 +130,10 @@ macro_rules! records {
             }
 
             fn describe_members(schema: &mut $crate::schema::Schema) {
-                $(<$type as $crate::member::Member>::describe(schema, (stringify!($member), concat!($($member_doc),+)));)*
+                $(<$type as $crate::member::Member>::describe(schema, $crate::schema::MemberName {
+                    name: stringify!($member),
+                    description: concat!($($member_doc),+),
+                });)*
             }
         }
 
@@ -207,7 +210,10 @@ macro_rules! families {
             }
 
             pub(crate) fn describe(schema: &mut $crate::schema::Schema) {
-                $(schema.message::<$module::$name>((stringify!($name), $module::$name::DESCRIPTION));)*
+                $(schema.message::<$module::$name>($crate::schema::MemberName {
+                    name: stringify!($name),
+                    description: $module::$name::DESCRIPTION,
+                });)*
             }
         }
     )*};

@@ -7,7 +7,11 @@ use crate::{ClientMessage, GatewayMessage, Message};
 use std::collections::BTreeMap;
 
 /// A member's Rust name and its description.
-pub(crate) type MemberName = (&'static str, &'static str);
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct MemberName {
+    pub(crate) name: &'static str,
+    pub(crate) description: &'static str,
+}
 
 const BASIC_TYPES: &str = r#"    <composite name="messageHeader">
       <type name="blockLength" primitiveType="uint16"/>
@@ -68,7 +72,7 @@ pub(crate) struct Schema {
 }
 
 impl Schema {
-    pub(crate) fn message<M: Message + Record>(&mut self, (name, description): MemberName) {
+    pub(crate) fn message<M: Message + Record>(&mut self, MemberName { name, description }: MemberName) {
         let (id, block_len, description) = (M::TEMPLATE, M::BLOCK_LEN, escaped(description));
         (self.depth, self.last_id) = (1, 0);
         self.line(&format!(
@@ -115,7 +119,13 @@ impl Schema {
         self.depth -= 1;
     }
 
-    fn member(&mut self, element: &str, (name, description): MemberName, attributes: &str, end: &str) {
+    fn member(
+        &mut self,
+        element: &str,
+        MemberName { name, description }: MemberName,
+        attributes: &str,
+        end: &str,
+    ) {
         self.last_id += 1;
         let (name, id, description) = (member_name(name), self.last_id, escaped(description));
         self.line(&format!(

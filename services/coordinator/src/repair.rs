@@ -96,7 +96,9 @@ impl<C: Clusters> Repair<'_, C> {
                 return Err(self.rejected(*side, format!("{first:?}"), "it has no effect"));
             }
             for chunk in fixes.chunks(AT_ONCE) {
-                let fix = |(at, fix)| self.fix(at, fix, attempts.get(&at).copied().unwrap_or_default());
+                let fix = |((side, key), fix)| {
+                    self.fix(side, key, fix, attempts.get(&(side, key)).copied().unwrap_or_default())
+                };
                 let results = join_all(chunk.iter().map(|(at, it)| fix((*at, it)))).await;
                 for ((at, _), next) in chunk.iter().zip(results) {
                     attempts.insert(*at, next?);
@@ -174,7 +176,7 @@ impl<C: Clusters> Repair<'_, C> {
 
     /// Applies one fix to a transfer sent by cluster `side`. Returns the strategy to try next if its debit is
     /// still missing.
-    async fn fix(&self, (side, key): (usize, Key), fix: &Fix, attempt: Attempt) -> Result<Attempt, Error> {
+    async fn fix(&self, side: usize, key: Key, fix: &Fix, attempt: Attempt) -> Result<Attempt, Error> {
         let other_id = derived_id(&[&self.unique("credit", key)]);
         match fix {
             Fix::Post(transfer) => self.end(side, transfer, Step::Post { id: transfer.credit_id }).await?,
@@ -217,7 +219,7 @@ impl<C: Clusters> Repair<'_, C> {
                 }
             }
             Fix::Debit { request, amount } => {
-                return self.debit((side, key), *amount, request, attempt).await;
+                return self.debit(side, key, *amount, request, attempt).await;
             }
         }
         Ok(attempt)
@@ -267,7 +269,8 @@ impl<C: Clusters> Repair<'_, C> {
 
     async fn debit(
         &self,
-        (side, key): (usize, Key),
+        side: usize,
+        key: Key,
         amount: Amount,
         request: &Remittance,
         attempt: Attempt,

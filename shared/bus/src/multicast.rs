@@ -464,7 +464,7 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
                         *ack = Some(read);
                         return;
                     }
-                    let kind = receiver.handle_shared(now, (bytes, verdict), take);
+                    let kind = receiver.handle_shared(now, bytes, verdict, take);
                     let is_of_session = !matches!(kind, DatagramKind::Foreign | DatagramKind::Malformed);
                     // Remember the sender for retransmit requests, unless we follow a single engine:
                     // heartbeats do not identify their engine, so this packet could be from another one.

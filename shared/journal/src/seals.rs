@@ -181,7 +181,7 @@ impl SegmentHashing {
         while reader.offset < until {
             let offset = reader.offset;
             if *is_trusted {
-                last.seq.0 = reader.skim((last.seq.0, until - offset), |message| hasher.add(message))?;
+                last.seq.0 = reader.skim(last.seq.0, until - offset, |message| hasher.add(message))?;
                 // If skimming made no progress, it hit either the end of the records or damage. The full
                 // check below tells which.
                 if reader.offset > offset {

@@ -270,7 +270,8 @@ impl SegmentReader {
     /// the last message passed.
     pub(crate) fn skim(
         &mut self,
-        (mut last, bytes): (u64, u64),
+        mut last: u64,
+        bytes: u64,
         mut take: impl FnMut(&[u8]),
     ) -> Result<u64, JournalError> {
         let window = self.read_window(self.offset, MAX_MESSAGE_LEN)?;

@@ -160,13 +160,20 @@ impl Shared {
         }
     }
 
-    /// Records a segment rollover. `full` is the (first, last) record range of the segment that has just
-    /// filled up.
-    pub(crate) fn segment_begun(&self, full: (u64, u64), pages: CachedPages, new: (u64, Arc<File>)) {
+    /// Records a segment rollover. The segment with records `first` to `last` has just filled up, and `file`
+    /// continues at record `next`.
+    pub(crate) fn segment_begun(
+        &self,
+        first: u64,
+        last: u64,
+        pages: CachedPages,
+        next: u64,
+        file: Arc<File>,
+    ) {
         let mut state = self.state();
-        state.unsynced.push_back(new);
-        state.cached.push_back((full, pages));
-        state.unsealed.push_back(full);
+        state.unsynced.push_back((next, file));
+        state.cached.push_back(((first, last), pages));
+        state.unsealed.push_back((first, last));
         state.renames += 1;
     }
 
@@ -206,13 +213,13 @@ impl Shared {
 
     /// Completes a truncation by syncing the remaining segments. `active` becomes the segment that is
     /// appended to.
-    pub(crate) fn end_truncation(&self, number: u64, active: (u64, Arc<File>)) -> io::Result<()> {
+    pub(crate) fn end_truncation(&self, number: u64, active_first: u64, active: Arc<File>) -> io::Result<()> {
         let mut state = self.state();
-        for (_, file) in state.unsynced.iter().filter(|(first, _)| *first < active.0) {
+        for (_, file) in state.unsynced.iter().filter(|(first, _)| *first < active_first) {
             file.sync_data()?;
         }
-        active.1.sync_data()?;
-        state.unsynced = VecDeque::from([active]);
+        active.sync_data()?;
+        state.unsynced = VecDeque::from([(active_first, active)]);
         state.is_truncating = false;
         self.watermark.write(number)?;
         self.synced.store(number, Ordering::Release);

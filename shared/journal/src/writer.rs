@@ -377,7 +377,7 @@ impl Journal {
         active.index.truncate(count);
         let (first, path) = (active.first(), active.path.clone());
         self.last = position;
-        self.shared.end_truncation(number, (first, Arc::new(file))).map_err(io_at("sync", &path))
+        self.shared.end_truncation(number, first, Arc::new(file)).map_err(io_at("sync", &path))
     }
 
     /// Rolls over to the spare segment, allocating one inline if none is ready.
@@ -401,9 +401,9 @@ impl Journal {
             error
         })?;
         let ended = self.segments.pop().expect("there is always one");
-        let full = (ended.first(), ended.last());
+        let (first, last) = (ended.first(), ended.last());
         let (map, pages) = ended.map.finish();
-        self.shared.segment_begun(full, pages, (segment.first(), file));
+        self.shared.segment_begun(first, last, pages, segment.first(), file);
         self.segments.extend([MappedSegment { map, ..ended }, segment]);
         self.stats.segments_begun += 1;
         Ok(())

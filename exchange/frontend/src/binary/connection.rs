@@ -224,7 +224,9 @@ impl BinaryConnection {
     pub(crate) fn send_result(
         &mut self,
         now: Nanos,
-        (report, token, time): (ReportSeq, u64, Nanos),
+        report: ReportSeq,
+        token: u64,
+        time: Nanos,
         result: LedgerResult,
     ) {
         // Also start a new message at a batch's first result, because consecutive batches may use the same

@@ -9,7 +9,8 @@ use wire::terms::Side;
 use wire::{AttachmentBuffer, AttachmentKind, Attachments, attachment};
 
 pub(super) fn attach(
-    (side, short_sale): (Side, Option<ShortSale>),
+    side: Side,
+    short_sale: Option<ShortSale>,
     parties: &[Party],
     to: &mut AttachmentBuffer,
 ) -> Result<(), Invalid> {

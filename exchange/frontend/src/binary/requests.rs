@@ -78,7 +78,7 @@ impl RequestReader<'_> {
         let (session, client_seq) = (self.session, CLIENT_SEQ);
         Ok(match message {
             ClientMessage::NewOrder(order) => {
-                self.new_order(order.terms, (order.account, order.amount), &order.request_id)?
+                self.new_order(order.terms, order.account, order.amount, &order.request_id)?
             }
             ClientMessage::DetailedOrder(DetailedOrder {
                 terms,
@@ -89,8 +89,8 @@ impl RequestReader<'_> {
                 request_id,
                 ..
             }) => {
-                details::attach((terms.side, *short_sale), parties, self.attached)?;
-                self.new_order(*terms, (*account, *amount), request_id)?
+                details::attach(terms.side, *short_sale, parties, self.attached)?;
+                self.new_order(*terms, *account, *amount, request_id)?
             }
             ClientMessage::CancelOrder(cancel) => Request::Cancel(CancelOrder {
                 session,
@@ -102,7 +102,7 @@ impl RequestReader<'_> {
                 orig_cl_ord_id: self.original(cancel.order_id, &cancel.original_id)?,
             }),
             ClientMessage::ReplaceOrder(replace) => {
-                self.replace(replace.terms, (replace.order_id, &replace.original_id), &replace.request_id)?
+                self.replace(replace.terms, replace.order_id, &replace.original_id, &replace.request_id)?
             }
             ClientMessage::DetailedReplace(DetailedReplace {
                 terms,
@@ -113,8 +113,8 @@ impl RequestReader<'_> {
                 original_id,
                 ..
             }) => {
-                details::attach((terms.side, *short_sale), parties, self.attached)?;
-                self.replace(*terms, (*order_id, original_id), request_id)?
+                details::attach(terms.side, *short_sale, parties, self.attached)?;
+                self.replace(*terms, *order_id, original_id, request_id)?
             }
             ClientMessage::MassCancel(cancel) => {
                 let (scope, (instrument, account)) = (cancel.scope, subject(cancel.scope, cancel.subject)?);
@@ -229,7 +229,8 @@ impl RequestReader<'_> {
     fn new_order(
         &mut self,
         terms: OrderTerms,
-        (account, amount): (AccountId, Money),
+        account: AccountId,
+        amount: Money,
         id: &Text,
     ) -> Result<Request, Invalid> {
         let terms = self.terms(terms)?;
@@ -247,7 +248,8 @@ impl RequestReader<'_> {
     fn replace(
         &mut self,
         terms: OrderTerms,
-        (order, original): (OrderId, &Text),
+        order: OrderId,
+        original: &Text,
         id: &Text,
     ) -> Result<Request, Invalid> {
         Ok(Request::Replace(ReplaceOrder {
@@ -581,11 +583,12 @@ fn attach_details(operation: &Operation, details: &mut AttachmentBuffer) -> Resu
 /// Validates a Logon and returns the cancel-on-disconnect policy to apply.
 pub(crate) fn read_logon(
     logon: &Logon,
-    (least, most): (u64, u64),
+    min_heartbeat_secs: u64,
+    max_heartbeat_secs: u64,
     configured: CancelOnDisconnect,
 ) -> Result<CancelOnDisconnect, String> {
-    if !(least..=most).contains(&logon.heartbeat_seconds.into()) {
-        return Err(format!("heartbeatSeconds must be {least} to {most}"));
+    if !(min_heartbeat_secs..=max_heartbeat_secs).contains(&logon.heartbeat_seconds.into()) {
+        return Err(format!("heartbeatSeconds must be {min_heartbeat_secs} to {max_heartbeat_secs}"));
     }
     match (logon.cancel_when, logon.cancel_after_ms) {
         // Treat `Never` as unspecified, because it is encoded as 0 and generated encoders leave unset fields

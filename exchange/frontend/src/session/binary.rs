@@ -81,8 +81,8 @@ impl ClientSessions {
     fn handle_binary_logon(&mut self, now: Nanos, index: usize, logon: &Logon, out: Out<'_>) {
         let (client, rules) = (&mut self.clients[index], self.exchange.instruments.rules);
         client.binary.token = TokenHash::of_proof(&logon.token_proof);
-        match requests::read_logon(logon, self.config.heartbeat_limits_secs, client.core.cancel_on_disconnect)
-        {
+        let (min_secs, max_secs) = self.config.heartbeat_limits_secs;
+        match requests::read_logon(logon, min_secs, max_secs, client.core.cancel_on_disconnect) {
             Ok(_) if self.exchange.is_open && !rules.has_attachments() => {
                 let rules = Rules::ATTACHMENTS_SINCE;
                 let text = format!(
@@ -94,7 +94,7 @@ impl ClientSessions {
                 // Report numbers can only be reset together with the FIX sequence numbers.
                 let resets =
                     !rules.keeps_fix_numbers() || client.core.delivery.latest() >= self.config.max_report;
-                self.request_logon(now, index, (CLIENT_SEQ.into(), resets), cancel, out);
+                self.request_logon(now, index, CLIENT_SEQ.into(), resets, cancel, out);
             }
             Err(text) => client.refuse_logon(now, &text),
         }

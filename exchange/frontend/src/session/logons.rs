@@ -201,7 +201,8 @@ impl ClientSessions {
         &mut self,
         now: Nanos,
         index: usize,
-        (seq, resets): (u64, bool),
+        seq: u64,
+        resets: bool,
         cancel: CancelOnDisconnect,
         out: Out<'_>,
     ) {

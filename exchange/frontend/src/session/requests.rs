@@ -189,7 +189,7 @@ impl ClientSessions {
         self.commands.attached.set(self.clients[index].core.attached.get());
         let client = &mut self.clients[index];
         match (request, exceeded) {
-            (Request::New(order), _) => self.handle_new_order(now, index, order, (exceeded, ids), out),
+            (Request::New(order), _) => self.handle_new_order(now, index, order, exceeded, ids, out),
             (_, Some(exceeded)) => client.refuse_for_now(now, Obstacle::Quota, request.id(), exceeded),
             (_, None) => self.forward(now, index, *request, ids, out),
         }
@@ -227,7 +227,8 @@ impl ClientSessions {
         now: Nanos,
         index: usize,
         order: &NewOrder,
-        (exceeded, ids): (Option<QuotaExceeded>, RequestIds),
+        exceeded: Option<QuotaExceeded>,
+        ids: RequestIds,
         out: Out<'_>,
     ) {
         let unavailable = self.unavailable_text(&Request::New(*order));
@@ -243,7 +244,8 @@ impl ClientSessions {
         let is_invalid = invalid.is_some();
         let refused = invalid.unwrap_or_else(|| {
             reports::refused_order(
-                (order, attached),
+                order,
+                attached,
                 &self.exchange.instruments,
                 RefusalReason::Temporary,
                 &text,

@@ -196,7 +196,7 @@ impl Feed {
         // If the auction price does not fit the field, publish the whole reduction as a cancel, so that
         // consumers' books stay correct.
         let executed = price.map_or(0, |price| {
-            self.print_unprintable(locate, (reference, less.min(most.0)), (fill.trade, price));
+            self.print_unprintable(locate, reference, less.min(most.0), fill.trade, price);
             less.min(most.0)
         });
         if executed < less {
@@ -223,15 +223,10 @@ impl Feed {
             (listing.locate, listing.stock, listing.shares(fill.last_qty, &mut self.limitations));
         let (reference, side) = (FIRST_FEED_REFERENCE | (self.last + 1), letter(Side::Buy));
         self.emit(locate, |head| AddOrder { head, reference, side, shares: Number(shares), stock, price });
-        self.print_unprintable(locate, (reference, shares), (fill.trade, price));
+        self.print_unprintable(locate, reference, shares, fill.trade, price);
     }
 
-    fn print_unprintable(
-        &mut self,
-        locate: u16,
-        (reference, shares): (u64, u64),
-        (trade, price): (TradeId, Number),
-    ) {
+    fn print_unprintable(&mut self, locate: u16, reference: u64, shares: u64, trade: TradeId, price: Number) {
         let (shares, trade) = (Number(shares), trade.0);
         self.emit(locate, |head| OrderExecutedWithPrice {
             head,

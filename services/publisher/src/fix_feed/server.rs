@@ -334,8 +334,7 @@ async fn accept(shared: Rc<Shared>, listener: TcpListener, tls: Option<TlsIdenti
         let tls = tls.as_ref().map(|identity| TlsAcceptor::from(identity.current()));
         let own = Rc::clone(&shared);
         let task = spawn_local(async move {
-            if let Some((stream, session)) = identify(&own, (number, address), socket, tls, identified).await
-            {
+            if let Some((stream, session)) = identify(&own, number, address, socket, tls, identified).await {
                 let ended = exchange(&own, stream, &session).await;
                 let why = ended.map_or_else(|error| error.to_string(), |why| why.to_string());
                 tracing::info!(client = session.comp_id, why, "a market data connection has ended");
@@ -359,7 +358,8 @@ async fn accept(shared: Rc<Shared>, listener: TcpListener, tls: Option<TlsIdenti
 /// failure is logged but not revealed to the peer.
 async fn identify(
     shared: &Shared,
-    (number, address): (ConnectionId, IpAddr),
+    number: ConnectionId,
+    address: IpAddr,
     socket: TcpStream,
     tls: Option<TlsAcceptor>,
     mut identified: oneshot::Receiver<IdentifiedConnection>,

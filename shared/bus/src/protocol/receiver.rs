@@ -84,7 +84,7 @@ impl Receiver {
         bytes: &[u8],
         deliver: &mut dyn FnMut(u64, &[u8]) -> Delivery,
     ) -> DatagramKind {
-        self.handle_shared(now, (bytes, &Verdict::default()), &mut |batch| batch.take_each(&mut *deliver))
+        self.handle_shared(now, bytes, &Verdict::default(), &mut |batch| batch.take_each(&mut *deliver))
     }
 
     /// Like [`Receiver::handle_datagram`], but delivers frames in batches, and shares validation results with
@@ -92,7 +92,8 @@ impl Receiver {
     pub fn handle_shared(
         &mut self,
         now: Nanos,
-        (bytes, verdict): (&[u8], &Verdict),
+        bytes: &[u8],
+        verdict: &Verdict,
         take: TakeBatch<'_>,
     ) -> DatagramKind {
         // Discard foreign and duplicate packets by their header alone. Duplicates are common: two engines

@@ -93,7 +93,8 @@ impl Membership {
     /// cycle.
     pub(crate) fn read(
         &self,
-        socket: (&UdpSocket, &UdpSocketState),
+        socket: &UdpSocket,
+        state: &UdpSocketState,
         cycle: Option<Cycle>,
     ) -> io::Result<Read> {
         let Reading { reader, pool, mailboxes, drained_in } = &mut *lock(&self.0.reading);
@@ -106,7 +107,7 @@ impl Membership {
         let descriptors = || mailboxes.iter().map(|mailbox| mailbox.descriptor);
         descriptors().for_each(readiness::mark_drained_by_other);
         let batch = pool.write(|batch| {
-            read = reader.read(socket, |from, bytes| batch.push(from, bytes, Verdict::default()));
+            read = reader.read(socket, state, |from, bytes| batch.push(from, bytes, Verdict::default()));
         });
         if read.as_ref().is_ok_and(|read| read.has_more) {
             // The deliveries below wake the members.

@@ -67,7 +67,8 @@ impl KernelReader {
     /// Receives one batch, and passes each authentic datagram to `show`.
     pub(crate) fn read(
         &mut self,
-        (socket, state): (&UdpSocket, &UdpSocketState),
+        socket: &UdpSocket,
+        state: &UdpSocketState,
         mut show: impl FnMut(SocketAddr, &[u8]),
     ) -> io::Result<Read> {
         let filled = self.fill(socket, state)?;

@@ -82,8 +82,14 @@ impl DatagramSocket {
     pub fn join(group: SocketAddrV4, options: &SocketOptions) -> Result<Self, BusError> {
         if in_process::is_enabled() {
             let (socket, membership) = Membership::join(group, options)?;
-            let granted = membership.granted();
-            return Self::new(Arc::new(socket), granted, Reading::Shared(membership), options);
+            let (address, receive_buffer) = membership.granted();
+            return Self::new(
+                Arc::new(socket),
+                address,
+                receive_buffer,
+                Reading::Shared(membership),
+                options,
+            );
         }
         Self::alone(open_group(group, options)?, options)
     }
@@ -91,17 +97,13 @@ impl DatagramSocket {
     fn alone(opened: OpenedSocket, options: &SocketOptions) -> Result<Self, BusError> {
         let OpenedSocket { socket, address, receive_buffer, announced } = opened;
         let reader = Box::new(KernelReader::new(address, options.key));
-        Self::new(
-            socket,
-            (address, receive_buffer),
-            Reading::Alone { reader, _announced: announced },
-            options,
-        )
+        Self::new(socket, address, receive_buffer, Reading::Alone { reader, _announced: announced }, options)
     }
 
     fn new(
         socket: Arc<UdpSocket>,
-        (address, receive_buffer): (SocketAddrV4, usize),
+        address: SocketAddrV4,
+        receive_buffer: usize,
         reading: Reading,
         options: &SocketOptions,
     ) -> Result<Self, BusError> {
@@ -170,7 +172,7 @@ impl DatagramSocket {
 
     /// Receives one batch, without injected faults.
     fn read(&mut self, show: ShowShared<'_>) -> io::Result<usize> {
-        let (socket, descriptor) = ((&*self.socket, &*self.state), self.descriptor);
+        let (socket, state, descriptor) = (&*self.socket, &*self.state, self.descriptor);
         if let Some(delivery) = &mut self.delivery {
             let received = if readiness::has_mail(descriptor) { delivery.receive(show) } else { 0 };
             if delivery.is_internal() {
@@ -187,10 +189,10 @@ impl DatagramSocket {
         readiness::mark_drained(descriptor);
         let read = match &mut self.reading {
             Reading::Alone { reader, .. } => {
-                reader.read(socket, |from, bytes| show(from, bytes, &Verdict::default()))?
+                reader.read(socket, state, |from, bytes| show(from, bytes, &Verdict::default()))?
             }
             Reading::Shared(membership) => {
-                let mut read = membership.read(socket, readiness::cycle_of(descriptor))?;
+                let mut read = membership.read(socket, state, readiness::cycle_of(descriptor))?;
                 if let Some(delivery) = &mut self.delivery {
                     // Check the mailbox even if this read found nothing: another member may already have
                     // moved the datagrams there.

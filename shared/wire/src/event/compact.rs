@@ -151,7 +151,7 @@ impl<'a> Event<'a> {
         let Some(transfers) = self.compact_transfers() else { return handle(self) };
         let mut buffer = [0; MAX_FRAME_LEN];
         transfers.iter().zip((0..transfers.count).rev()).try_for_each(|((body, step), remaining)| {
-            handle(&write_part(&mut buffer, *self.header, (&body, step), remaining))
+            handle(&write_part(&mut buffer, *self.header, &body, step, remaining))
         })
     }
 }
@@ -159,7 +159,8 @@ impl<'a> Event<'a> {
 fn write_part<'b>(
     to: &'b mut [u8; MAX_FRAME_LEN],
     mut header: EventHeader,
-    (body, step): (&MoneyTransferred, Step),
+    body: &MoneyTransferred,
+    step: Step,
     remaining: u8,
 ) -> Event<'b> {
     const BODY_END: usize = EVENT_HEADER_LEN + size_of::<MoneyTransferred>();

@@ -8,6 +8,7 @@
 
 use crate::text::{Printable, TextError, is_printable};
 use std::fmt;
+use std::ops::RangeInclusive;
 
 /// The size of an id field, in bytes.
 const WIDTH: usize = 20;
@@ -268,7 +269,14 @@ const fn run(alphabet: Alphabet, shortest: u8, longest: u8) -> Form {
 
 /// Builds a format with a fixed-length core, and either a prefix whose length is within `heads` or a suffix
 /// of up to `tails` characters.
-const fn with_affixes(core: Core, core_len: u8, affix: Alphabet, heads: (u8, u8), tails: u8) -> Form {
+const fn with_affixes(
+    core: Core,
+    core_len: u8,
+    affix: Alphabet,
+    heads: RangeInclusive<u8>,
+    tails: u8,
+) -> Form {
+    let heads = (*heads.start(), *heads.end());
     let most = if heads.1 > tails { heads.1 } else { tails };
     Form { core, core_len, lens: (core_len + heads.0, core_len + most), affix, heads, tails }
 }
@@ -282,23 +290,23 @@ const fn has_room(head: u8, core: u8) -> bool {
 /// The supported id formats. A string uses the first that matches. Ids in logs and snapshots depend on this
 /// table, so never edit or reorder entries; only append formats for longer strings.
 const FORMS: [Form; 17] = [
-    with_affixes(Core::Uuid(Alphabet::HexLower), 36, Alphabet::Word, (0, 4), 4),
-    with_affixes(Core::Uuid(Alphabet::HexUpper), 36, Alphabet::Word, (0, 4), 4),
+    with_affixes(Core::Uuid(Alphabet::HexLower), 36, Alphabet::Word, 0..=4, 4),
+    with_affixes(Core::Uuid(Alphabet::HexUpper), 36, Alphabet::Word, 0..=4, 4),
     run(Alphabet::Printable, 21, 23),
     run(Alphabet::Word, 24, 25),
     run(Alphabet::Base64, 26, 26),
     run(Alphabet::Upper, 27, 29),
     run(Alphabet::Lower, 27, 29),
     // A KSUID of the years up to 2051 begins with a digit.
-    with_affixes(Core::Run(Alphabet::Base62), 26, Alphabet::Digits, (1, 1), 0),
+    with_affixes(Core::Run(Alphabet::Base62), 26, Alphabet::Digits, 1..=1, 0),
     run(Alphabet::Time, 24, 36),
     run(Alphabet::Digits, 37, 45),
     run(Alphabet::HexLower, 30, 38),
     run(Alphabet::HexUpper, 30, 38),
     run(Alphabet::HexMixed, 27, 34),
-    with_affixes(Core::Ulid(Alphabet::Base32Upper), 26, Alphabet::Base64, (1, 4), 0),
-    with_affixes(Core::Ulid(Alphabet::Base32Lower), 26, Alphabet::Base64, (1, 4), 0),
-    with_affixes(Core::Run(Alphabet::HexLower), 32, Alphabet::Word, (0, 0), 4),
+    with_affixes(Core::Ulid(Alphabet::Base32Upper), 26, Alphabet::Base64, 1..=4, 0),
+    with_affixes(Core::Ulid(Alphabet::Base32Lower), 26, Alphabet::Base64, 1..=4, 0),
+    with_affixes(Core::Run(Alphabet::HexLower), 32, Alphabet::Word, 0..=0, 4),
     // A broker or application prefix followed by hexadecimal digits.
     Form {
         core: Core::Run(Alphabet::HexLower),

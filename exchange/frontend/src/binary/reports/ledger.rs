@@ -26,7 +26,9 @@ pub(super) fn report(
             if let Some(result) = result(data, header.outbound, step) {
                 connection.send_result(
                     now,
-                    (header.report, step.token, header.timestamp),
+                    header.report,
+                    step.token,
+                    header.timestamp,
                     LedgerResult { history, ..result },
                 );
             }
@@ -59,7 +61,7 @@ pub(super) fn report_transfers(
 ) {
     for (body, step) in transfers.iter() {
         if let Some(result) = result(&EventData::MoneyTransferred(&body), header.outbound, step) {
-            connection.send_result(now, (header.report, step.token, header.timestamp), result);
+            connection.send_result(now, header.report, step.token, header.timestamp, result);
         }
     }
 }

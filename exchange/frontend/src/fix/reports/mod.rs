@@ -287,7 +287,7 @@ impl Report<'_> {
             f.decimal(tags::CASH_ORDER_QTY, amount.0, instrument.amount_decimals());
         }
         f.decimal(tags::LEAVES_QTY, { order.leaves }.0, decimals.qty);
-        self.filled_quantity(f, (order.cum, order.notional), decimals);
+        self.filled_quantity(f, order.cum, order.notional, decimals);
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
         more(f);
         // Skip status reports, because a mass status response writes LastRptRequested (912) itself.
@@ -301,7 +301,7 @@ impl Report<'_> {
     }
 
     /// CumQty (14) and AvgPx (6).
-    fn filled_quantity(&self, f: &mut Fields<'_>, (cum, notional): (Qty, Notional), decimals: Decimals) {
+    fn filled_quantity(&self, f: &mut Fields<'_>, cum: Qty, notional: Notional, decimals: Decimals) {
         f.decimal(tags::CUM_QTY, cum.0, decimals.qty);
         // Use two more decimal places than prices have, since an average can fall between two prices.
         f.average(tags::AVG_PX, notional.0, cum.0, decimals.price, decimals.price + 2);
@@ -428,7 +428,7 @@ impl Report<'_> {
             f.decimal(tags::ORDER_QTY, cum.0 + leaves.0, decimals.qty);
         }
         f.decimal(tags::LEAVES_QTY, leaves.0, decimals.qty);
-        self.filled_quantity(f, (cum, state.notional), decimals);
+        self.filled_quantity(f, cum, state.notional, decimals);
     }
 
     fn filled(&self, f: &mut Fields<'_>, filled: &Filled) {

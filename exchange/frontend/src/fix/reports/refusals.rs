@@ -121,7 +121,8 @@ impl GatewayReportId {
 
 /// Builds the rejection for an order that has already been parsed into a command.
 pub(crate) fn refused_order(
-    (order, attached): (&NewOrder, Attachments<'_>),
+    order: &NewOrder,
+    attached: Attachments<'_>,
     instruments: &Instruments,
     reason: RefusalReason,
     text: &str,

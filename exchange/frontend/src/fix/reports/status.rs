@@ -25,7 +25,8 @@ struct ClosedOrder {
     instrument: InstrumentId,
     side: char,
     /// CumQty (14), and the sum of price times quantity.
-    filled: (Qty, Notional),
+    cum: Qty,
+    notional: Notional,
 }
 
 impl Report<'_> {
@@ -76,7 +77,8 @@ impl Report<'_> {
             status: reported.status,
             instrument: reported.instrument,
             side: self.side(reported.side),
-            filled: (reported.cum, reported.notional),
+            cum: reported.cum,
+            notional: reported.notional,
         };
         self.closed_order(f, &closed);
         self.status_request(f, reported.asked, reported.cl_ord_id, reported.request);
@@ -110,7 +112,7 @@ impl Report<'_> {
         self.symbol(f, closed.instrument);
         f.char(tags::SIDE, closed.side);
         f.u64(tags::LEAVES_QTY, 0);
-        self.filled_quantity(f, closed.filled, self.decimals(closed.instrument));
+        self.filled_quantity(f, closed.cum, closed.notional, self.decimals(closed.instrument));
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
     }
 }
@@ -122,6 +124,7 @@ fn no_order(cl_ord_id: ClOrdId, instrument: InstrumentId, side: char) -> ClosedO
         status: OrderStatus::Rejected,
         instrument,
         side,
-        filled: (Qty(0), Notional(0)),
+        cum: Qty(0),
+        notional: Notional(0),
     }
 }

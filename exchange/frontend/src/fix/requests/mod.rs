@@ -282,7 +282,8 @@ impl From<FieldError> for Refusal {
 /// `self_trade` is the default self-trade prevention mode, and `attached` receives the command's attachments.
 pub(crate) fn read(
     message: &Message<'_>,
-    (session, self_trade): (SessionId, SelfTrade),
+    session: SessionId,
+    self_trade: SelfTrade,
     instruments: &Instruments,
     accounts: &DefaultAccounts,
     calendar: Option<&TradingCalendar>,
@@ -372,7 +373,7 @@ pub(crate) fn read(
             mass::mass_cancel(message, session, client_seq, instruments, attached).map(Request::MassCancel)
         }
         b"i" | b"Z" => {
-            quotes::read(message, (session, client_seq), context, accounts, attached).map(Request::Quote)
+            quotes::read(message, session, client_seq, context, accounts, attached).map(Request::Quote)
         }
         b"H" => mass::status(message, session, client_seq, instruments).map(Request::Status),
         b"AF" => mass::mass_status(message, session, client_seq, instruments).map(Request::MassStatus),

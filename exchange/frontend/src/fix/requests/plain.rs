@@ -25,7 +25,8 @@ pub(crate) fn likely_ids(bytes: &[u8]) -> impl Iterator<Item = ClOrdId> {
 #[inline]
 pub(crate) fn read_plain(
     order: &PlainOrder<'_>,
-    (session, self_trade): (SessionId, SelfTrade),
+    session: SessionId,
+    self_trade: SelfTrade,
     instruments: &Instruments,
     accounts: &DefaultAccounts,
     attached: &mut AttachmentBuffer,

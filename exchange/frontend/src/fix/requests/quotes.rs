@@ -54,7 +54,8 @@ struct EntryFields<'m> {
 
 pub(super) fn read(
     message: &Message<'_>,
-    (session, client_seq): (SessionId, u32),
+    session: SessionId,
+    client_seq: u32,
     TermsContext { instruments, self_trade, .. }: TermsContext<'_>,
     accounts: &DefaultAccounts,
     attached: &mut AttachmentBuffer,
@@ -238,12 +239,9 @@ impl EntryFields<'_> {
                 return Err(RejectReason::ZeroQuantity);
             }
             let qty =
-                scaled(self.sizes[at], decimals.qty, (RejectReason::OffLot, RejectReason::QuantityTooLarge))?;
-            let price = scaled(
-                self.prices[at],
-                decimals.price,
-                (RejectReason::OffTick, RejectReason::PriceTooLarge),
-            )?;
+                scaled(self.sizes[at], decimals.qty, RejectReason::OffLot, RejectReason::QuantityTooLarge)?;
+            let price =
+                scaled(self.prices[at], decimals.price, RejectReason::OffTick, RejectReason::PriceTooLarge)?;
             Ok(QuoteSide {
                 price: Price(price),
                 qty: Qty(qty.try_into().map_err(|_| RejectReason::ZeroQuantity)?),
@@ -262,7 +260,8 @@ impl EntryFields<'_> {
 fn scaled(
     text: Option<&[u8]>,
     decimals: u8,
-    (too_fine, too_large): (RejectReason, RejectReason),
+    too_fine: RejectReason,
+    too_large: RejectReason,
 ) -> Result<i64, RejectReason> {
     let number = text.map_or(Ok(0), |text| decimal::parse_scaled(text, decimals));
     number.map_err(|error| if matches!(error, DecimalError::TooManyDecimals) { too_fine } else { too_large })

@@ -60,7 +60,8 @@ impl Resubmission {
         now: Nanos,
         message: &Message<'_>,
         request: &Result<Request, Refusal>,
-        (uncertain_below, orphaned_below): (u64, u64),
+        uncertain_below: u64,
+        orphaned_below: u64,
         day_began: Nanos,
     ) -> Self {
         let seq = message.seq().unwrap_or(u64::MAX);
@@ -114,11 +115,12 @@ impl ClientSessions {
                 return may_send;
             }
             let (ClientSession { core, fix, .. }, exchange) = (&mut *client, &self.exchange);
-            let session = (core.id, core.self_trade);
+            let (session, self_trade) = (core.id, core.self_trade);
             let plain = fix.session.poll_plain_order(|order| {
                 let request = requests::read_plain(
                     order,
                     session,
+                    self_trade,
                     &exchange.instruments,
                     &exchange.accounts,
                     &mut core.attached,
@@ -149,13 +151,20 @@ impl ClientSessions {
                     let request = requests::read(
                         &message,
                         session,
+                        self_trade,
                         &exchange.instruments,
                         &exchange.accounts,
                         calendar,
                         &mut core.attached,
                     );
-                    let limits = (fix.uncertain_below, fix.orphaned_below);
-                    let resubmission = Resubmission::of(now, &message, &request, limits, exchange.day_began);
+                    let resubmission = Resubmission::of(
+                        now,
+                        &message,
+                        &request,
+                        fix.uncertain_below,
+                        fix.orphaned_below,
+                        exchange.day_began,
+                    );
                     self.handle_message(now, index, request, resubmission, out);
                 }
                 fix::Output::RecallRequested { below, count } => {
@@ -175,7 +184,7 @@ impl ClientSessions {
                     match requests::cancel_on_disconnect(&logon.message, core.cancel_on_disconnect) {
                         Ok(cancel) => {
                             let (seq, resets) = (logon.seq, logon.reset);
-                            self.request_logon(now, index, (seq, resets), cancel, out);
+                            self.request_logon(now, index, seq, resets, cancel, out);
                         }
                         Err(error) => client.refuse_logon(now, &error.to_string()),
                     }
@@ -252,13 +261,13 @@ impl ClientSessions {
             }
             // The failed gateway may already have rejected this request, so it must not be executed now.
             (Resubmission::Orphaned, Ok(request)) => {
-                self.refuse_too_late(now, index, &request, (4, ORPHANED));
+                self.refuse_too_late(now, index, &request, 4, ORPHANED);
             }
             (Resubmission::FormerDay, Ok(request)) => {
-                self.refuse_too_late(now, index, &request, (0, DAY_OVER));
+                self.refuse_too_late(now, index, &request, 0, DAY_OVER);
             }
             (Resubmission::FormerDayResend, Ok(request)) => {
-                self.reject(now, index, request.id(), (0, FORMER_DAY));
+                self.reject(now, index, request.id(), 0, FORMER_DAY);
             }
             (_, request) => self.handle_new_request(now, index, request, out),
         }
@@ -286,17 +295,19 @@ impl ClientSessions {
         reports::refuse_order(&mut fix.session, now, &id, refused, core.attached.get());
     }
 
-    /// Rejects a resent request that is too late to execute. `why` holds the BusinessRejectReason (380),
-    /// which new orders do not use, and the text.
-    fn refuse_too_late(&mut self, now: Nanos, index: usize, request: &Request, why: (u64, &str)) {
-        let Some(order) = request.new_order() else { return self.reject(now, index, request.id(), why) };
+    /// Rejects a resent request that is too late to execute. `code` is the BusinessRejectReason (380), which
+    /// new orders do not use.
+    fn refuse_too_late(&mut self, now: Nanos, index: usize, request: &Request, code: u64, text: &str) {
+        let Some(order) = request.new_order() else {
+            return self.reject(now, index, request.id(), code, text);
+        };
         let (attached, reason) =
             (self.clients[index].core.attached.get(), RefusalReason::Invalid(RejectReason::TooLate));
-        let refused = reports::refused_order((order, attached), &self.exchange.instruments, reason, why.1);
+        let refused = reports::refused_order(order, attached, &self.exchange.instruments, reason, text);
         self.refuse_order(now, index, &refused);
     }
 
-    fn reject(&mut self, now: Nanos, index: usize, id: ClOrdId, (reason, text): (u64, &str)) {
+    fn reject(&mut self, now: Nanos, index: usize, id: ClOrdId, reason: u64, text: &str) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
         fix.reject_request(now, reason, &core.attached.get().string_of(id), text);
     }
@@ -315,7 +326,7 @@ impl ClientSessions {
         let messages = reports::max_answers(&self.exchange.instruments);
         if !self.clients[index].may_send(messages, self.commands.admission.committed()) {
             let text = "answers to earlier requests of this kind are still in flight: retry in a moment";
-            return self.reject(now, index, request.id, (0, text));
+            return self.reject(now, index, request.id, 0, text);
         }
         let id = self.next_report_id();
         reports::answer(&mut self.clients[index].fix.session, now, &id, request, &self.exchange.instruments);

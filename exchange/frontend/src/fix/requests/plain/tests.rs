@@ -13,7 +13,8 @@ use wire::{InstrumentId, Nanos, Symbol};
 /// 2027-01-15, 08:00 UTC.
 const NOW: Nanos = Nanos(1_800_000_000_000_000_000);
 const TIME: &str = "20270115-08:00:00.000";
-const SESSION: (SessionId, SelfTrade) = (SessionId(3), SelfTrade::CancelOldest);
+const SESSION: SessionId = SessionId(3);
+const SELF_TRADE: SelfTrade = SelfTrade::CancelOldest;
 const UUID: &str = "0b9f6a52-7c1e-4d0a-9a55-3f2b8c7d6e41";
 
 type Fields = Vec<(String, String)>;
@@ -79,7 +80,7 @@ impl Gateway {
         loop {
             let plain = self.plain.as_mut().and_then(|count| {
                 let read = |order: &PlainOrder<'_>| {
-                    read_plain(order, SESSION, &self.instruments, &accounts, &mut attached)
+                    read_plain(order, SESSION, SELF_TRADE, &self.instruments, &accounts, &mut attached)
                 };
                 self.fix.poll_plain_order(read).inspect(|_| *count += 1)
             });
@@ -88,7 +89,7 @@ impl Gateway {
                 None => match self.fix.poll_output() {
                     None => return steps,
                     Some(Output::Application(message)) => {
-                        read(&message, SESSION, &self.instruments, &accounts, None, &mut attached)
+                        read(&message, SESSION, SELF_TRADE, &self.instruments, &accounts, None, &mut attached)
                     }
                     Some(Output::Transmit(bytes)) => {
                         steps.push(Step::Transmit(bytes.escape_ascii().to_string()));

@@ -10,8 +10,6 @@ use anyhow::Context;
 use journal::{Journal, Options, Syncer};
 use node::Shutdown;
 use serde::{Deserialize, Serialize};
-use std::fs::File;
-use std::io::Write;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -75,14 +73,8 @@ impl SenderState {
     /// Saves the state atomically, so that a power cut leaves either this version or the previous one.
     fn save(self, data: &Path) -> anyhow::Result<()> {
         let (path, temporary) = (data.join(STATE_FILE), data.join("home.new"));
-        let write = || {
-            let mut file = File::create(&temporary)?;
-            file.write_all(&serde_json::to_vec(&self)?)?;
-            file.sync_all()?;
-            std::fs::rename(&temporary, &path)?;
-            File::open(data)?.sync_all()
-        };
-        write().with_context(|| format!("cannot write {}", path.display()))
+        atomic_file::replace(&path, &temporary, &serde_json::to_vec(&self)?)
+            .with_context(|| format!("cannot write {}", path.display()))
     }
 }
 

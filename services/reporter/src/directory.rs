@@ -132,8 +132,7 @@ fn move_folder(from: &Path, to: &Path) -> io::Result<()> {
                 let aside = target.with_extension("partial");
                 fs::copy(&path, &aside)?;
                 fs::File::open(&aside)?.sync_all()?;
-                fs::rename(&aside, &target)?;
-                sync(to)?;
+                atomic_file::rename(&aside, &target)?;
                 fs::remove_file(&path)?;
             }
             moved => moved?,

@@ -5,8 +5,7 @@
 //! every byte.
 
 use cluster::Role;
-use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use wire::{Outbound, Position};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -166,17 +165,7 @@ pub fn decode_checkpoint(
 pub fn write_whole(directory: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     std::fs::create_dir_all(directory)?;
     let aside = directory.join(format!("{name}.partial"));
-    let written = File::create(&aside).and_then(|mut file| {
-        file.write_all(bytes)?;
-        file.sync_all()
-    });
-    let renamed = written.and_then(|()| std::fs::rename(&aside, directory.join(name)));
-    if renamed.is_err() {
-        // Remove the partial file so that it does not waste space on a disk that may be full.
-        let _ = std::fs::remove_file(&aside);
-    }
-    renamed?;
-    File::open(directory)?.sync_all()
+    atomic_file::replace(&directory.join(name), &aside, bytes)
 }
 
 /// The directory and file name where a logger stores the latest checkpoint of `role`. The directory is a

@@ -300,17 +300,15 @@ impl HistoryServerSettings {
         let aside = directory.join(format!("{name}.{}.partial", peer.port()));
         let mut from = Read::take(&mut *connection, length);
         let stored = std::fs::create_dir_all(&directory).and_then(|()| {
-            let mut file = File::create(&aside)?;
-            io::copy(&mut from, &mut file)?;
-            if from.limit() > 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            file.sync_all()?;
-            std::fs::rename(&aside, directory.join(&name))?;
-            File::open(&directory)?.sync_all()
+            atomic_file::replace_with(&directory.join(&name), &aside, |file| {
+                io::copy(&mut from, file)?;
+                if from.limit() > 0 {
+                    return Err(io::ErrorKind::UnexpectedEof.into());
+                }
+                Ok(())
+            })
         });
         let Err(error) = stored else { return Ok(Reply::Kept) };
-        let _ = std::fs::remove_file(&aside);
         // Drain the upload, because the client reads the response only after sending everything.
         io::copy(&mut from, &mut io::sink())?;
         Ok(Reply::Refused(error.to_string()))

@@ -3,8 +3,7 @@
 
 use cluster::control;
 use serde::{Deserialize, Serialize};
-use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::Path;
 use wire::{Epoch, NodeId, Position};
 
@@ -34,10 +33,7 @@ impl Lineage {
         let (aside, bytes) =
             (directory.join("lineage.new"), control::encode(self).map_err(io::Error::other)?);
         std::fs::create_dir_all(directory)?;
-        let mut file = File::create(&aside)?;
-        file.write_all(&bytes).and_then(|()| file.sync_all())?;
-        std::fs::rename(aside, directory.join(FILE))?;
-        File::open(directory)?.sync_all()
+        atomic_file::replace(&directory.join(FILE), &aside, &bytes)
     }
 
     /// The lineage in the directory of a control log; `None` if that log did not begin with a restore.

@@ -17,13 +17,13 @@ COMMON_KEYS = """
 
 
 def configuration_keys():
-    market = read("shared/node/src/configuration/raw/market.rs").replace("pub(crate)", "pub(super)")
+    market = read("shared/node/src/exchange/raw.rs")
     raw, tables, described = read("shared/node/src/configuration/raw.rs") + market, {}, {}
-    start = rf"(^ */// `\[+([a-z.]+)\]+`.*\n{DOCS}){ATTRIBUTES}( *)(pub\(super\) struct )?\w+ \{{\n"
+    start = rf"(^ */// `\[+([a-z.]+)\]+`.*\n{DOCS}){ATTRIBUTES}( *)(pub\(crate\) struct )?\w+ \{{\n"
     for head, name, _, is_struct, body in re.findall(rf"{start}((?s:.*?))^\3\}}", raw, re.M):
         rows = []
         for docs, attributes, key, kind, default in re.findall(
-            rf"({DOCS})({ATTRIBUTES})^ *(?:pub\(super\) )?(\w+): ([^=\n]+?)(?: = (.+))?,$", body, re.M
+            rf"({DOCS})({ATTRIBUTES})^ *(?:pub\(crate\) )?(\w+): ([^=\n]+?)(?: = (.+))?,$", body, re.M
         ):
             if not docs:
                 raise SystemExit(f"raw.rs: the key {name}.{key} needs a comment for the manual")

@@ -11,6 +11,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::OnceLock;
 
+#[cfg(feature = "exchange")]
+pub use crate::exchange::{start, version};
+
 /// `--config cluster.toml --node NAME`.
 #[derive(Clone, Debug, clap::Parser)]
 #[cfg_attr(feature = "exchange", command(version = version()))]
@@ -25,14 +28,6 @@ pub struct NodeArgs {
     /// Stop when the process that started this one ends, however it ends.
     #[arg(long)]
     pub with_parent: bool,
-}
-
-/// The string that a role's binary prints after its name for `--version`.
-#[must_use]
-#[cfg(feature = "exchange")]
-pub fn version() -> &'static str {
-    static VERSION: OnceLock<String> = OnceLock::new();
-    VERSION.get_or_init(|| format!("{} (rules {})", env!("CARGO_PKG_VERSION"), exchange_schema::KNOWN_RULES))
 }
 
 /// The name of the running program.
@@ -105,12 +100,6 @@ pub fn become_service() -> anyhow::Result<Shutdown> {
     signal_hook::flag::register(signal_hook::consts::SIGHUP, std::sync::Arc::default())
         .and_then(|_| Shutdown::on_signals())
         .context("cannot listen for signals")
-}
-
-/// Calls [`start_for`] with the exchange's schema.
-#[cfg(feature = "exchange")]
-pub fn start(args: &NodeArgs, role: Role) -> anyhow::Result<Started> {
-    start_for(&exchange_schema::ExchangeSchema, args, role)
 }
 
 /// Reads the configuration, finds this node in it, and sets up logs, signals, the data directory and metrics.

@@ -6,8 +6,8 @@
 //!   clock, clock_monitor    the process's clock, and how it compares with the system's and those of other hosts
 //!   link_monitor            which datagrams arrive from the other hosts
 //!   standstill              whether a node gets too little processor time to lead
-//!   configuration           cluster.toml, validated; compared with what the log defines
-//!   founding                the commands with which a new exchange begins
+//!   configuration           cluster.toml, validated
+//!   exchange                the exchange's part of that file; the commands with which a new exchange begins
 //!   duty_cycle, service     how each thread works and waits; a node alone or with others in a thread
 //!   streams, control_group  the cluster's sockets
 //!   status, health          what a node reports to the cluster, and what it knows of itself
@@ -51,7 +51,7 @@ pub mod control_group;
 pub mod disk;
 pub mod duty_cycle;
 #[cfg(feature = "exchange")]
-pub mod founding;
+mod exchange;
 pub mod health;
 mod link_monitor;
 pub mod listener;
@@ -72,15 +72,13 @@ pub mod streams;
 mod timer;
 pub mod token_bucket;
 
-#[cfg(feature = "exchange")]
-pub use args::start;
 pub use args::{ConfigurationConflict, EXIT_MISCONFIGURED, NodeArgs, Started, exit, exit_code};
 pub use bus::Waker;
 pub use configuration::{Configuration, ConfigurationError, NodeEntry};
 pub use control_group::ControlGroup;
 pub use duty_cycle::{Duty, Idle, IdleStrategy, run};
 #[cfg(feature = "exchange")]
-pub use founding::FoundingCommand;
+pub use exchange::{founding, founding::FoundingCommand, start};
 pub use health::StreamPosition;
 pub use listener::listen;
 pub use metrics::Metrics;

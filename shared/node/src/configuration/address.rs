@@ -20,7 +20,7 @@ enum Host {
 
 /// `HOST:PORT`, or `[IPV6]:PORT`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct HostPort {
+pub(crate) struct HostPort {
     host: Host,
     port: u16,
 }

@@ -3,52 +3,35 @@
 //! ```text
 //!   source      the text, and errors with file and line
 //!   raw         the keys as they are written
-//!   validate    the rules; those of nodes, network, parties, instruments, ... have files of their own
-//!   comparison  whether the configuration agrees with what the log defines
+//!   validate    the rules; those of nodes, network, operators, ... have files of their own
 //! ```
+//!
+//! The tables that only an exchange has are in the crate's `exchange` module.
 //!
 //! Every error names the file, the line, the reason and, where there is one, the remedy.
 
 mod address;
 mod archive;
-#[cfg(feature = "exchange")]
-mod calendar;
-#[cfg(feature = "exchange")]
-mod comparison;
-#[cfg(feature = "exchange")]
-mod definitions;
 mod event_journals;
 mod host_names;
-#[cfg(feature = "exchange")]
-mod instruments;
-#[cfg(feature = "exchange")]
-mod market;
-#[cfg(feature = "exchange")]
-mod market_rules;
 mod network;
 mod nodes;
 mod operators;
-#[cfg(feature = "exchange")]
-mod parties;
-#[cfg(feature = "exchange")]
-mod price_controls;
 mod processes;
 mod publishers;
 #[cfg_attr(
     not(feature = "exchange"),
     allow(dead_code, reason = "the limits and hours of sessions are the exchange's")
 )]
-mod raw;
+pub(crate) mod raw;
 mod reachability;
 mod reports;
-mod source;
+pub(crate) mod source;
 mod validate;
 mod web;
 
 use crate::duty_cycle::IdleStrategy;
 use crate::process::ThreadConfig;
-#[cfg(feature = "exchange")]
-use ::calendar::{TradingCalendar, Zone};
 use bus::GroupTransport;
 use cluster::{EngineMode, Role, Schema};
 use seal::{Key, Peer};
@@ -56,18 +39,16 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
-#[cfg(feature = "exchange")]
-use wire::terms::EngineLimit;
 use wire::{Nanos, NodeId};
 
 #[cfg(feature = "exchange")]
-pub use comparison::{Addition, Comparison, Contradiction, Entry};
-#[cfg(feature = "exchange")]
-pub use definitions::Definitions;
-#[cfg(feature = "exchange")]
-pub use market::{
-    AccountEntry, CurrencyEntry, DropCopyEntry, LimitsEntry, MoneyDeposit, ParticipantEntry, PermissionEntry,
-    SessionEntry, SessionLimits, ShareDeposit,
+pub use crate::exchange::{
+    comparison::{Addition, Comparison, Contradiction, Entry},
+    definitions::Definitions,
+    market::{
+        AccountEntry, CurrencyEntry, DropCopyEntry, LimitsEntry, MoneyDeposit, ParticipantEntry,
+        PermissionEntry, SessionEntry, SessionLimits, ShareDeposit,
+    },
 };
 pub use operators::{KEY_LEN, OperatorEntry, Operators};
 pub use processes::ProcessEntry;
@@ -174,7 +155,7 @@ pub struct Configuration {
     pub relay: Option<Relay>,
     /// The trading calendar. Without one, operators open and close the exchange.
     #[cfg(feature = "exchange")]
-    pub calendar: Option<TradingCalendar>,
+    pub calendar: Option<::calendar::TradingCalendar>,
     /// Who may operate the running cluster.
     pub operators: Operators,
     /// The nodes, in the order of the file.
@@ -528,25 +509,6 @@ pub struct EngineLimits {
     pub trades: u32,
 }
 
-#[cfg(feature = "exchange")]
-impl EngineLimits {
-    /// The value of a limit.
-    #[must_use]
-    pub fn get(&self, limit: EngineLimit) -> u32 {
-        match limit {
-            EngineLimit::Instruments => self.instruments,
-            EngineLimit::Sessions => self.sessions,
-            EngineLimit::RestingOrders => self.resting_orders,
-            EngineLimit::Names => self.names,
-            EngineLimit::Accounts => self.accounts,
-            EngineLimit::Holdings => self.holdings,
-            EngineLimit::Participants => self.participants,
-            EngineLimit::Currencies => self.currencies,
-            EngineLimit::Trades => self.trades,
-        }
-    }
-}
-
 /// Faults that are injected into receivers, in thousandths of the datagrams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Faults {
@@ -656,19 +618,6 @@ impl NodeEntry {
 }
 
 impl Configuration {
-    /// Reads and validates the file of an exchange.
-    #[cfg(feature = "exchange")]
-    pub fn load(path: &Path) -> Result<Self, ConfigurationError> {
-        Self::load_for(&exchange_schema::ExchangeSchema, path)
-    }
-
-    /// Parses and validates an exchange's configuration from a string. `path` appears in errors, and relative
-    /// paths are resolved against its directory.
-    #[cfg(feature = "exchange")]
-    pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigurationError> {
-        Self::parse_for(&exchange_schema::ExchangeSchema, path, text)
-    }
-
     /// Reads and validates the configuration file of a cluster whose application has the given schema.
     pub fn load_for(schema: &'static dyn Schema, path: &Path) -> Result<Self, ConfigurationError> {
         Self::parse_for(schema, path, &source::load(path)?)
@@ -736,13 +685,6 @@ impl Configuration {
     #[must_use]
     pub fn voters(&self) -> Vec<NodeId> {
         self.nodes_of(Role::Logger).map(|logger| logger.id).collect()
-    }
-
-    /// The market's time zone: that of its calendar, or UTC.
-    #[must_use]
-    #[cfg(feature = "exchange")]
-    pub fn zone(&self) -> Zone {
-        self.calendar.as_ref().map_or(Zone::UTC, |calendar| calendar.zone().clone())
     }
 
     /// A node's data directory.

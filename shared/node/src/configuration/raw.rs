@@ -9,10 +9,7 @@
 )]
 
 #[cfg(feature = "exchange")]
-mod market;
-
-#[cfg(feature = "exchange")]
-pub(super) use market::*;
+pub(crate) use crate::exchange::raw::*;
 // Without the exchange, these keys are accepted but not parsed, so that validation can reject them by name.
 #[cfg(not(feature = "exchange"))]
 use serde::de::{
@@ -35,75 +32,75 @@ use wire::Nanos;
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct File {
-    pub(super) cluster: Cluster,
+pub(crate) struct File {
+    pub(crate) cluster: Cluster,
     #[serde(default)]
-    pub(super) network: Network,
-    pub(super) streams: Streams,
+    pub(crate) network: Network,
+    pub(crate) streams: Streams,
     #[serde(default)]
-    pub(super) timing: Timing,
+    pub(crate) timing: Timing,
     #[serde(default)]
-    pub(super) rings: Rings,
+    pub(crate) rings: Rings,
     #[serde(default)]
-    pub(super) log: Log,
+    pub(crate) log: Log,
     #[serde(default)]
-    pub(super) snapshot: Snapshot,
+    pub(crate) snapshot: Snapshot,
     #[serde(default)]
-    pub(super) archive: Archive,
+    pub(crate) archive: Archive,
     #[serde(default)]
-    pub(super) backup: Backup,
+    pub(crate) backup: Backup,
     #[serde(default)]
-    pub(super) threads: Threads,
+    pub(crate) threads: Threads,
     #[serde(default)]
-    pub(super) fix: Fix,
+    pub(crate) fix: Fix,
     #[serde(default)]
-    pub(super) web: Web,
+    pub(crate) web: Web,
     #[serde(default)]
-    pub(super) engine: Engine,
+    pub(crate) engine: Engine,
     #[serde(default)]
-    pub(super) ids: Ids,
+    pub(crate) ids: Ids,
     #[serde(default)]
-    pub(super) reports: Reports,
+    pub(crate) reports: Reports,
     #[serde(default)]
-    pub(super) faults: Faults,
-    pub(super) relay: Option<Relay>,
-    pub(super) calendar: Option<Spanned<Calendar>>,
+    pub(crate) faults: Faults,
+    pub(crate) relay: Option<Relay>,
+    pub(crate) calendar: Option<Spanned<Calendar>>,
     #[serde(default)]
-    pub(super) operators: Operators,
+    pub(crate) operators: Operators,
     #[serde(default)]
-    pub(super) operator: Vec<Spanned<Operator>>,
+    pub(crate) operator: Vec<Spanned<Operator>>,
     #[serde(default)]
-    pub(super) node: Vec<Spanned<Node>>,
+    pub(crate) node: Vec<Spanned<Node>>,
     #[serde(default)]
-    pub(super) process: Vec<Spanned<Process>>,
+    pub(crate) process: Vec<Spanned<Process>>,
     #[serde(default)]
-    pub(super) currency: Vec<Spanned<Currency>>,
+    pub(crate) currency: Vec<Spanned<Currency>>,
     #[serde(default)]
-    pub(super) participant: Vec<Spanned<Participant>>,
+    pub(crate) participant: Vec<Spanned<Participant>>,
     #[serde(default)]
-    pub(super) account: Vec<Spanned<Account>>,
+    pub(crate) account: Vec<Spanned<Account>>,
     #[serde(default)]
-    pub(super) session: Vec<Spanned<Session>>,
+    pub(crate) session: Vec<Spanned<Session>>,
     #[serde(default)]
-    pub(super) instrument: Vec<Spanned<Instrument>>,
+    pub(crate) instrument: Vec<Spanned<Instrument>>,
 }
 
 /// `[cluster]`
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     /// 1 to 64 characters. Nodes reject the logs of a cluster with another name, so it cannot change.
-    pub(super) name: Spanned<String>,
+    pub(crate) name: Spanned<String>,
     /// Three upper-case letters or digits, with which every MoldUDP64 session begins.
-    pub(super) tag: Spanned<String>,
+    pub(crate) tag: Spanned<String>,
     /// Each node keeps its files in a directory of its name below this one.
-    pub(super) data: PathBuf,
+    pub(crate) data: PathBuf,
     /// The name of the service that the cluster runs instead of the exchange.
-    pub(super) application: Option<String>,
+    pub(crate) application: Option<String>,
     /// With `true`, consecutive transfers of a batch share [one event and its
     /// number](../wallet.md#compact-events). Off unless it is given; `lockstep init` writes it.
     #[serde(default)]
-    pub(super) compact_events: bool,
+    pub(crate) compact_events: bool,
 }
 
 /// Defines a TOML table whose keys are all optional. Defaults use the same notation as the configuration
@@ -113,8 +110,8 @@ macro_rules! section {
         $(#[$doc])*
         #[derive(Debug, Deserialize)]
         #[serde(deny_unknown_fields, default)]
-        pub(super) struct $name {
-            $($(#[$key_doc])* pub(super) $key: $type,)*
+        pub(crate) struct $name {
+            $($(#[$key_doc])* pub(crate) $key: $type,)*
         }
 
         impl Default for $name {
@@ -469,7 +466,7 @@ section! {
 
 /// How long files stay on a node's disk: a duration, or "all" without a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Kept(pub(super) Option<Nanos>);
+pub(crate) struct Kept(pub(crate) Option<Nanos>);
 
 impl<'de> Deserialize<'de> for Kept {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
@@ -486,7 +483,7 @@ impl<'de> Deserialize<'de> for Kept {
 /// The transport that carries the stream groups.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Transport {
+pub(crate) enum Transport {
     Multicast,
     Unicast,
     Aeron,
@@ -494,7 +491,7 @@ pub(super) enum Transport {
 }
 
 impl Transport {
-    pub(super) const fn is_aeron(self) -> bool {
+    pub(crate) const fn is_aeron(self) -> bool {
         matches!(self, Self::Aeron | Self::AeronUnicast)
     }
 }
@@ -503,37 +500,37 @@ impl Transport {
 /// network uses.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Streams {
+pub(crate) struct Streams {
     /// Stamped commands.
-    pub(super) sequenced: Spanned<SocketAddrV4>,
+    pub(crate) sequenced: Spanned<SocketAddrV4>,
     /// What the engines made of them.
-    pub(super) events: Spanned<SocketAddrV4>,
+    pub(crate) events: Spanned<SocketAddrV4>,
     /// The loggers' acknowledgements.
-    pub(super) acks: Spanned<SocketAddrV4>,
+    pub(crate) acks: Spanned<SocketAddrV4>,
     /// Heartbeats, elections and operators' instructions.
-    pub(super) control: Spanned<SocketAddrV4>,
+    pub(crate) control: Spanned<SocketAddrV4>,
     /// The hot engine's heartbeats.
-    pub(super) engines: Spanned<SocketAddrV4>,
+    pub(crate) engines: Spanned<SocketAddrV4>,
     /// Status reports, for the console.
-    pub(super) status: Spanned<SocketAddrV4>,
+    pub(crate) status: Spanned<SocketAddrV4>,
 }
 
 /// `[fix.tls]`: files in PEM.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Tls {
+pub(crate) struct Tls {
     /// The server's certificate, then those that lead to its authority.
-    pub(super) certificate: PathBuf,
+    pub(crate) certificate: PathBuf,
     /// Its private key.
-    pub(super) key: PathBuf,
+    pub(crate) key: PathBuf,
     /// The authorities of client certificates. Without it none is requested.
-    pub(super) client_ca: Option<PathBuf>,
+    pub(crate) client_ca: Option<PathBuf>,
     /// `"required"`, the default with `client_ca`, or `"optional"`.
-    pub(super) client_certificate: Option<ClientCertificate>,
+    pub(crate) client_certificate: Option<ClientCertificate>,
 }
 
 impl Tls {
-    pub(super) fn wants_certificates(&self) -> bool {
+    pub(crate) fn wants_certificates(&self) -> bool {
         self.client_ca.is_some() && self.client_certificate != Some(ClientCertificate::Optional)
     }
 }
@@ -541,7 +538,7 @@ impl Tls {
 /// Whether clients must bring a certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum ClientCertificate {
+pub(crate) enum ClientCertificate {
     Required,
     Optional,
 }
@@ -549,103 +546,103 @@ pub(super) enum ClientCertificate {
 /// `[relay]`: see [A second site](../../guides/second-site.md).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Relay {
+pub(crate) struct Relay {
     /// The other site. A name is looked up for each connection.
-    pub(super) to: HostPort,
+    pub(crate) to: HostPort,
     /// The name in the other site's certificate.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// This site's certificate.
-    pub(super) certificate: PathBuf,
+    pub(crate) certificate: PathBuf,
     /// Its private key.
-    pub(super) key: PathBuf,
+    pub(crate) key: PathBuf,
     /// The authority of both sites' certificates.
-    pub(super) authority: PathBuf,
+    pub(crate) authority: PathBuf,
 }
 
 /// `[[node]]`: a cluster needs a sequencer, an engine, a gateway, 1, 3, 5 or 7 loggers, and 1, 3 or 5
 /// supervisors.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Node {
+pub(crate) struct Node {
     /// Up to 32 letters, digits, `-` and `_`.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Unique, from 1 to 1295. Never give it to another node.
-    pub(super) id: u16,
+    pub(crate) id: u16,
     /// `sequencer`, `engine`, `logger`, `gateway`, `supervisor`, `publisher`, `reporter`, `relay` or `web`.
-    pub(super) role: Role,
+    pub(crate) role: Role,
     /// Where other nodes reach it.
-    pub(super) address: HostPort,
+    pub(crate) address: HostPort,
     /// In place of `network.listen`.
-    pub(super) listen: Option<Ipv4Addr>,
+    pub(crate) listen: Option<Ipv4Addr>,
     /// Engines, required: `"hot"` for exactly one, `"warm"` for the others. The hot one is named first,
     /// unless another one shares a process with the leading sequencer.
-    pub(super) mode: Option<EngineMode>,
+    pub(crate) mode: Option<EngineMode>,
     /// Sequencers, required: where gateways send commands.
-    pub(super) commands: Option<HostPort>,
+    pub(crate) commands: Option<HostPort>,
     /// Loggers: with `false` it keeps no journal of events. Two loggers must keep one, or the only logger.
-    pub(super) events: Option<bool>,
+    pub(crate) events: Option<bool>,
     /// Gateways: where clients connect.
     /// For a service, write `clients`.
     #[serde(alias = "clients")]
-    pub(super) fix: Option<HostPort>,
+    pub(crate) fix: Option<HostPort>,
     /// Gateways: the same with TLS. A gateway needs at least one of the two.
-    pub(super) fix_tls: Option<HostPort>,
+    pub(crate) fix_tls: Option<HostPort>,
     /// Publishers, required: the group for the market order by order.
-    pub(super) feed: Option<SocketAddrV4>,
+    pub(crate) feed: Option<SocketAddrV4>,
     /// Publishers: the group for the best levels of each book.
-    pub(super) depth: Option<SocketAddrV4>,
+    pub(crate) depth: Option<SocketAddrV4>,
     /// Publishers without multicast: the IPv4 addresses that get `feed` and `depth`, at the ports of these
     /// groups.
     #[serde(default)]
-    pub(super) consumers: Vec<Ipv4Addr>,
+    pub(crate) consumers: Vec<Ipv4Addr>,
     /// Publishers: the levels in `depth`, 1 to 100. By default 5.
-    pub(super) levels: Option<u8>,
+    pub(crate) levels: Option<u8>,
     /// Publishers: `"itch"`, the default, or `"wide"` for 64-bit prices and quantities.
-    pub(super) feed_format: Option<super::FeedFormat>,
+    pub(crate) feed_format: Option<super::FeedFormat>,
     /// Publishers: where clients connect for market data over FIX.
-    pub(super) market_fix: Option<HostPort>,
+    pub(crate) market_fix: Option<HostPort>,
     /// Publishers: the same with TLS.
-    pub(super) market_fix_tls: Option<HostPort>,
+    pub(crate) market_fix_tls: Option<HostPort>,
     /// Web nodes: the public market data and the page.
-    pub(super) http: Option<HostPort>,
+    pub(crate) http: Option<HostPort>,
     /// Web nodes: the same, and everything that needs a key. A web node needs at least one of the two.
-    pub(super) api: Option<HostPort>,
+    pub(crate) api: Option<HostPort>,
     /// Web nodes: the operators' page and its API.
-    pub(super) admin: Option<HostPort>,
+    pub(crate) admin: Option<HostPort>,
     /// Web nodes with `api`: the file of API keys.
-    pub(super) keys: Option<PathBuf>,
+    pub(crate) keys: Option<PathBuf>,
     /// Where it serves `/metrics`, `/healthz` and `/readyz`.
-    pub(super) metrics: Option<HostPort>,
+    pub(crate) metrics: Option<HostPort>,
     /// The cores of its threads, the most important first. An engine's are matching, then receiving.
     #[serde(default)]
-    pub(super) pin: Vec<usize>,
+    pub(crate) pin: Vec<usize>,
     /// In place of `threads.idle`.
-    pub(super) idle: Option<IdleStrategy>,
+    pub(crate) idle: Option<IdleStrategy>,
     /// In place of `threads.priority`.
-    pub(super) priority: Option<u8>,
+    pub(crate) priority: Option<u8>,
 }
 
 /// `[[process]]`: nodes that [share a process](../configuration.md#processes).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Process {
+pub(crate) struct Process {
     /// No node and no other process may have the same name.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// Its nodes. They share one thread, or three if the process has six cores or more.
-    pub(super) nodes: Option<Vec<Spanned<String>>>,
+    pub(crate) nodes: Option<Vec<Spanned<String>>>,
     /// In place of `nodes`: a list of nodes for each thread.
-    pub(super) threads: Option<Vec<Vec<Spanned<String>>>>,
+    pub(crate) threads: Option<Vec<Vec<Spanned<String>>>>,
 }
 
 /// `[[operator]]`: see [Security](../../guides/security.md#operators).
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Operator {
+pub(crate) struct Operator {
     /// As the log records it: up to 16 ASCII characters.
-    pub(super) name: String,
+    pub(crate) name: String,
     /// The public key that `lockstep operator` prints.
-    pub(super) key: String,
+    pub(crate) key: String,
     /// Permissions: `market`, `money`, `members`, `nodes`, `recovery`, `signup`: see
     /// [Permissions](permissions.md).
-    pub(super) may: Vec<OperatorPermission>,
+    pub(crate) may: Vec<OperatorPermission>,
 }

@@ -116,7 +116,7 @@ fn typography(line: &str) -> Option<String> {
 }
 
 /// Converts a string to one of the log's ASCII field types, or explains why it is invalid.
-pub(super) fn ascii<T>(text: &str, new: impl Fn(&[u8]) -> Result<T, TextError>) -> Result<T, String> {
+pub(crate) fn ascii<T>(text: &str, new: impl Fn(&[u8]) -> Result<T, TextError>) -> Result<T, String> {
     match text.chars().find(|letter| !letter.is_ascii()) {
         Some(letter) => Err(format!("holds \"{letter}\": only ASCII is allowed")),
         None => new(text.as_bytes()).map_err(|error| error.to_string()),
@@ -133,7 +133,7 @@ pub(super) fn expand_home(path: &Path) -> PathBuf {
 
 /// The file being validated. Used to build errors with a file name and line number, and to resolve relative
 /// paths.
-pub(super) struct SourceFile<'a> {
+pub(crate) struct SourceFile<'a> {
     pub(super) path: &'a Path,
     pub(super) text: &'a str,
 }
@@ -151,18 +151,18 @@ impl SourceFile<'_> {
     }
 
     /// An error at the line of this value.
-    pub(super) fn error_at<T>(&self, value: &Spanned<T>, reason: impl Into<String>) -> ConfigurationError {
+    pub(crate) fn error_at<T>(&self, value: &Spanned<T>, reason: impl Into<String>) -> ConfigurationError {
         self.error_at_offset(value.span().start, reason)
     }
 
     /// Builds an error for the first line that contains `key`. Used for values that have no parser span.
-    pub(super) fn error_near(&self, key: &str, reason: impl Into<String>) -> ConfigurationError {
+    pub(crate) fn error_near(&self, key: &str, reason: impl Into<String>) -> ConfigurationError {
         self.error_at_offset(self.text.find(key).unwrap_or(0), reason)
     }
 
     /// An error at the line of this key in this section, or at the head of the section if the key is not
     /// there.
-    pub(super) fn error_in(&self, section: &str, key: &str, reason: impl Into<String>) -> ConfigurationError {
+    pub(crate) fn error_in(&self, section: &str, key: &str, reason: impl Into<String>) -> ConfigurationError {
         let mut begin = None;
         let mut offset = 0;
         for line in self.text.split_inclusive('\n') {

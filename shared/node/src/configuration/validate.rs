@@ -16,6 +16,8 @@ use super::{
     Configuration, ConfigurationError, EngineLimits, Faults, Fix, Ids, Log, Relay, Rings, Snapshot, Streams,
     Timing, Tls,
 };
+#[cfg(feature = "exchange")]
+use crate::exchange;
 use std::collections::BTreeSet;
 use std::path::Path;
 use toml::Spanned;
@@ -87,7 +89,7 @@ pub(super) fn configuration(
         );
     }
     #[cfg(feature = "exchange")]
-    let market = super::market_rules::market(&source, &file)?;
+    let market = exchange::validate_market(&source, &file)?;
     #[cfg(feature = "exchange")]
     let sessions = market.sessions.len();
     #[cfg(not(feature = "exchange"))]
@@ -182,7 +184,7 @@ pub(super) fn configuration(
         },
     };
     #[cfg(feature = "exchange")]
-    super::market_rules::check_founding(&source, &configuration)?;
+    exchange::check_founding(&source, &configuration)?;
     Ok(configuration)
 }
 

@@ -1,9 +1,9 @@
 //! Validates the `[[instrument]]` entries.
 
-use super::ConfigurationError;
 use super::market::{CurrencyEntry, ParticipantEntry};
-use super::raw::{self, File};
-use super::source::{SourceFile, ascii};
+use crate::configuration::ConfigurationError;
+use crate::configuration::raw::{self, File};
+use crate::configuration::source::{SourceFile, ascii};
 use crate::quantity::parse_scaled;
 use std::collections::{BTreeMap, BTreeSet};
 use wire::market::{Fees, MarketTerms, TickBand};

@@ -1,6 +1,6 @@
 //! The keys that only an exchange has: its parties, instruments and calendar.
 
-use super::Fix;
+use crate::configuration::raw::Fix;
 use crate::quantity::Duration;
 use ::calendar::{Date, Time, Weekday, Zone};
 use serde::{Deserialize, Deserializer, de::Error as _};

@@ -1,8 +1,8 @@
 //! Validates instruments' price corridors and the settings for ending auctions.
 
-use super::ConfigurationError;
-use super::raw::{self, File};
-use super::source::SourceFile;
+use crate::configuration::ConfigurationError;
+use crate::configuration::raw::{self, File};
+use crate::configuration::source::SourceFile;
 use crate::quantity::{Duration, parse_scaled};
 use std::collections::BTreeMap;
 use wire::auction::{Corridor, PriceControls};

@@ -1,6 +1,6 @@
 //! The initial currencies, participants, accounts and sessions of a new exchange.
 
-use super::Configuration;
+use crate::configuration::Configuration;
 use ::calendar::SessionSchedule;
 use wire::terms::{CancelOnDisconnect, MassScope, Permission, RiskLimits};
 use wire::{

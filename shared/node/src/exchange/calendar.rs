@@ -1,8 +1,8 @@
 //! Validates the trading calendar, and the hours and sequence number resets of FIX sessions.
 
-use super::ConfigurationError;
-use super::raw::{self, File};
-use super::source::SourceFile;
+use crate::configuration::ConfigurationError;
+use crate::configuration::raw::{self, File};
+use crate::configuration::source::SourceFile;
 use ::calendar::{ResetPolicy, SessionHours, SessionSchedule, TradingCalendar, TradingHours, Weekdays, Zone};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::InstrumentId;

@@ -1,7 +1,7 @@
 //! Collects the reference data in the log (participants, accounts, sessions and instruments), so that it can
 //! be compared with the configuration.
 
-use super::{Configuration, CurrencyEntry};
+use crate::configuration::{Configuration, CurrencyEntry};
 use std::collections::BTreeMap;
 use wire::Attachments;
 use wire::market::MarketTerms;

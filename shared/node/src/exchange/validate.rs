@@ -2,10 +2,11 @@
 
 use super::calendar::calendar;
 use super::instruments::instruments;
-use super::source::SourceFile;
-use super::{
+use super::parties;
+use crate::configuration::source::SourceFile;
+use crate::configuration::{
     AccountEntry, Configuration, ConfigurationError, CurrencyEntry, ParticipantEntry, SessionEntry,
-    SessionLimits, parties, raw,
+    SessionLimits, raw,
 };
 use ::calendar::{SessionSchedule, TradingCalendar};
 use std::collections::BTreeMap;
@@ -18,20 +19,23 @@ use wire::{InstrumentId, ParticipantId};
 /// epoch, set the rules version and open the epoch.
 const EPOCH_START_FRAMES: usize = 3;
 
-pub(super) struct Market {
-    pub(super) calendar: Option<TradingCalendar>,
-    pub(super) currencies: Vec<CurrencyEntry>,
-    pub(super) participants: Vec<ParticipantEntry>,
-    pub(super) accounts: Vec<AccountEntry>,
-    pub(super) sessions: Vec<SessionEntry>,
-    pub(super) instruments: Vec<InstrumentTerms>,
-    pub(super) price_controls: BTreeMap<InstrumentId, PriceControls>,
-    pub(super) markets: BTreeMap<InstrumentId, MarketTerms>,
-    pub(super) created_sessions: (SessionLimits, SessionSchedule),
-    pub(super) self_trade: BTreeMap<ParticipantId, SelfTrade>,
+pub(crate) struct Market {
+    pub(crate) calendar: Option<TradingCalendar>,
+    pub(crate) currencies: Vec<CurrencyEntry>,
+    pub(crate) participants: Vec<ParticipantEntry>,
+    pub(crate) accounts: Vec<AccountEntry>,
+    pub(crate) sessions: Vec<SessionEntry>,
+    pub(crate) instruments: Vec<InstrumentTerms>,
+    pub(crate) price_controls: BTreeMap<InstrumentId, PriceControls>,
+    pub(crate) markets: BTreeMap<InstrumentId, MarketTerms>,
+    pub(crate) created_sessions: (SessionLimits, SessionSchedule),
+    pub(crate) self_trade: BTreeMap<ParticipantId, SelfTrade>,
 }
 
-pub(super) fn market(source: &SourceFile<'_>, file: &raw::File) -> Result<Market, ConfigurationError> {
+pub(crate) fn validate_market(
+    source: &SourceFile<'_>,
+    file: &raw::File,
+) -> Result<Market, ConfigurationError> {
     let currencies = parties::currencies(source, file)?;
     let participants = parties::participants(source, file)?;
     let sessions = parties::sessions(source, file, &participants)?;
@@ -56,7 +60,7 @@ pub(super) fn market(source: &SourceFile<'_>, file: &raw::File) -> Result<Market
     })
 }
 
-pub(super) fn check_founding(
+pub(crate) fn check_founding(
     source: &SourceFile<'_>,
     configuration: &Configuration,
 ) -> Result<(), ConfigurationError> {

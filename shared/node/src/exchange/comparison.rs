@@ -4,8 +4,8 @@
 //! A sequencer runs this comparison whenever it becomes leader, and sequences nothing in the meantime.
 //! Entries are therefore looked up in indexes: a linear search for each one would stall a large market.
 
-use super::{AccountEntry, Configuration, CurrencyEntry, Definitions, SessionEntry};
 use crate::FoundingCommand;
+use crate::configuration::{AccountEntry, Configuration, CurrencyEntry, Definitions, SessionEntry};
 use std::collections::BTreeMap;
 use std::fmt;
 use wire::command::{EngineLimit, NameSession};

@@ -1,15 +1,15 @@
 //! Validates the configured currencies, participants, accounts and sessions.
 
-use super::ConfigurationError;
 use super::calendar::schedule;
 use super::instruments::{MAX_QUANTITY, quantity};
 use super::market::{
     AccountEntry, CurrencyEntry, DropCopyEntry, LimitsEntry, MoneyDeposit, ParticipantEntry, PermissionEntry,
     SessionEntry, SessionLimits, ShareDeposit,
 };
-use super::raw::{self, File};
-use super::source::{SourceFile, ascii};
-use super::validate::{COMP_ID_RULE, is_comp_id};
+use crate::configuration::ConfigurationError;
+use crate::configuration::raw::{self, File};
+use crate::configuration::source::{SourceFile, ascii};
+use crate::configuration::{COMP_ID_RULE, is_comp_id};
 use crate::quantity::parse_scaled;
 use ::calendar::SessionSchedule;
 use std::collections::{BTreeMap, BTreeSet};

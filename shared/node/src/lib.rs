@@ -50,7 +50,7 @@ pub mod configuration;
 pub mod control_group;
 pub mod disk;
 pub mod duty_cycle;
-#[cfg(feature = "exchange")]
+#[cfg_attr(not(feature = "exchange"), path = "exchange/disabled.rs")]
 mod exchange;
 pub mod health;
 mod link_monitor;

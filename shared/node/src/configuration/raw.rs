@@ -8,15 +8,7 @@
     reason = "the comments are the manual's, which writes CompID and IPv6 as words"
 )]
 
-#[cfg(feature = "exchange")]
 pub(crate) use crate::exchange::raw::*;
-// Without the exchange, these keys are accepted but not parsed, so that validation can reject them by name.
-#[cfg(not(feature = "exchange"))]
-use serde::de::{
-    IgnoredAny as Account, IgnoredAny as Calendar, IgnoredAny as Currency, IgnoredAny as Day,
-    IgnoredAny as Instrument, IgnoredAny as Participant, IgnoredAny as Reset, IgnoredAny as Session,
-    IgnoredAny as TimeOfDay, IgnoredAny as ZoneName,
-};
 
 use super::address::HostPort;
 use super::{Divergence, Durability, Retain, Standby};

@@ -16,7 +16,6 @@ use super::{
     Configuration, ConfigurationError, EngineLimits, Faults, Fix, Ids, Log, Relay, Rings, Snapshot, Streams,
     Timing, Tls,
 };
-#[cfg(feature = "exchange")]
 use crate::exchange;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -88,12 +87,8 @@ pub(super) fn configuration(
             source.error_near("drop", "more than 50% of dropped datagrams leaves no network to repair")
         );
     }
-    #[cfg(feature = "exchange")]
     let market = exchange::validate_market(&source, &file)?;
-    #[cfg(feature = "exchange")]
-    let sessions = market.sessions.len();
-    #[cfg(not(feature = "exchange"))]
-    let sessions = 0;
+    let sessions = market.session_count();
     let configuration = Configuration {
         path: path.to_owned(),
         name,
@@ -183,7 +178,6 @@ pub(super) fn configuration(
             reachability,
         },
     };
-    #[cfg(feature = "exchange")]
     exchange::check_founding(&source, &configuration)?;
     Ok(configuration)
 }

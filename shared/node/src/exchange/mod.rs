@@ -9,6 +9,7 @@
 //!   founding     the commands with which a new exchange begins
 //!   definitions  what the log defines
 //!   comparison   whether the configuration agrees with the log
+//!   disabled     what replaces this module when the feature is off
 //! ```
 
 mod calendar;

@@ -1,4 +1,4 @@
-//! The part of the configuration that only an exchange has.
+//! Validates the exchange's tables, each after the tables that it refers to.
 
 use super::calendar::calendar;
 use super::instruments::instruments;
@@ -30,6 +30,12 @@ pub(crate) struct Market {
     pub(crate) markets: BTreeMap<InstrumentId, MarketTerms>,
     pub(crate) created_sessions: (SessionLimits, SessionSchedule),
     pub(crate) self_trade: BTreeMap<ParticipantId, SelfTrade>,
+}
+
+impl Market {
+    pub(crate) fn session_count(&self) -> usize {
+        self.sessions.len()
+    }
 }
 
 pub(crate) fn validate_market(

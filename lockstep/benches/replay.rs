@@ -200,7 +200,7 @@ fn from_snapshot(dir: &Path, limits: Limits, store: &SnapshotStore) -> anyhow::R
 }
 
 /// Drops these files from the page cache.
-fn forget(dir: &Path) -> anyhow::Result<()> {
+fn evict_from_page_cache(dir: &Path) -> anyhow::Result<()> {
     for entry in std::fs::read_dir(dir)? {
         let file = std::fs::File::open(entry?.path())?;
         rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?;
@@ -253,7 +253,7 @@ fn main() -> anyhow::Result<()> {
             ensure!(*end.get_or_insert(here) == here, "two runs over the same log ended differently");
             Ok(())
         };
-        let again = || if arguments.cold { forget(&dir) } else { Ok(()) };
+        let again = || if arguments.cold { evict_from_page_cache(&dir) } else { Ok(()) };
         again()?;
         let (in_memory, here) = in_memory(&dir, limits, quarter)?;
         same(here)?;

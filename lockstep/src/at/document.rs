@@ -114,13 +114,13 @@ pub fn to_text(document: &Value) -> String {
         "after frame {} of epoch {} (chain {}), stamped {}\n",
         document["sequence"],
         document["epoch"],
-        plain(&document["chain"]),
-        plain(&document["stamped"])
+        unquoted(&document["chain"]),
+        unquoted(&document["stamped"])
     );
     // Writing to a string does not fail.
     for book in list(&document["books"]) {
         let last = book["last"].as_str().map_or_else(String::new, |last| format!(", last {last}"));
-        let _ = writeln!(text, "\n{}: {}{last}", plain(&book["symbol"]), plain(&book["phase"]));
+        let _ = writeln!(text, "\n{}: {}{last}", unquoted(&book["symbol"]), unquoted(&book["phase"]));
         let (bids, offers) = (list(&book["bids"]), list(&book["offers"]));
         if bids.is_empty() && offers.is_empty() {
             continue;
@@ -131,8 +131,9 @@ pub fn to_text(document: &Value) -> String {
             "ORDERS", "QUANTITY", "BID", "OFFER", "QUANTITY"
         );
         for at in 0..bids.len().max(offers.len()) {
-            let cell =
-                |side: &[Value], key: &str| side.get(at).map_or_else(String::new, |level| plain(&level[key]));
+            let cell = |side: &[Value], key: &str| {
+                side.get(at).map_or_else(String::new, |level| unquoted(&level[key]))
+            };
             let (bid, offer) = (|key| cell(&bids, key), |key| cell(&offers, key));
             let line = format!(
                 "{:>8}{:>14}{:>16} | {:<16}{:<14}{}",
@@ -153,7 +154,7 @@ pub fn to_text(document: &Value) -> String {
     text
 }
 
-fn plain(value: &Value) -> String {
+fn unquoted(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
@@ -161,15 +162,15 @@ fn plain(value: &Value) -> String {
 pub(super) fn balances_text(account: &Value) -> String {
     let mut text = String::new();
     for (code, money) in account["money"].as_object().into_iter().flatten() {
-        let (available, withheld) = (plain(&money["available"]), plain(&money["withheld"]));
+        let (available, withheld) = (unquoted(&money["available"]), unquoted(&money["withheld"]));
         let _ = writeln!(text, "  {code:<16} {available} available, {withheld} reserved");
     }
     for (symbol, shares) in account["positions"].as_object().into_iter().flatten() {
-        let (buys, sells) = (plain(&shares["open_buys"]), plain(&shares["open_sells"]));
+        let (buys, sells) = (unquoted(&shares["open_buys"]), unquoted(&shares["open_sells"]));
         let _ = writeln!(
             text,
             "  {symbol:<16} {}, open to buy {buys}, to sell {sells}",
-            plain(&shares["position"])
+            unquoted(&shares["position"])
         );
     }
     text

@@ -21,7 +21,7 @@ fn to_the_network(configuration: &Configuration) -> Vec<String> {
         all.any(|address| !address.ip().is_loopback())
     };
     let has_nodes = is_reached(&|node| Some(node.address.into()));
-    let has_plain_fix = is_reached(&|node| node.listeners.fix);
+    let has_cleartext_fix = is_reached(&|node| node.listeners.fix);
     let has_anonymous_tls = is_reached(&|node| node.listeners.fix_tls)
         && fix.tls.as_ref().is_some_and(|tls| !tls.client_required);
     let open = [
@@ -34,11 +34,11 @@ fn to_the_network(configuration: &Configuration) -> Vec<String> {
             "everyone who reaches the nodes can read the whole log and act as a node, since there is no network.key",
         ),
         (
-            (has_plain_fix || has_anonymous_tls) && fix.credentials.is_none(),
+            (has_cleartext_fix || has_anonymous_tls) && fix.credentials.is_none(),
             "everyone who reaches a gateway can log on as any session, since there is no fix.credentials",
         ),
         (
-            has_plain_fix,
+            has_cleartext_fix,
             "orders and passwords cross the network unencrypted, since gateways have `fix` and not only `fix_tls`",
         ),
         (

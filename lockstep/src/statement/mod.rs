@@ -72,7 +72,7 @@ impl StatementArgs {
             None => fresh::<Exchange>(&limits)?,
         };
         let mut out = BufWriter::new(out);
-        self.write(&mut replica, (from, to), &mut out)?;
+        self.write(&mut replica, from, to, &mut out)?;
         Ok(out.flush()?)
     }
 
@@ -80,7 +80,8 @@ impl StatementArgs {
     fn write(
         &self,
         replica: &mut Replica<Exchange>,
-        (from, to): (Nanos, Nanos),
+        from: Nanos,
+        to: Nanos,
         out: &mut dyn Write,
     ) -> anyhow::Result<()> {
         let begun_at = replica.position();
@@ -108,11 +109,11 @@ impl StatementArgs {
                 opening = Some(last);
             }
             let now = Balance { after: at, cash: balance_in(exchange, found) };
-            if let Some(balance) = found {
+            if let Some((account, currency)) = found {
                 // Process frames before the period too, since a hold placed then may be posted within it.
-                let postings = finder.postings(replica, balance, now.total() - last.total())?;
+                let postings = finder.postings(replica, account, currency, now.total() - last.total())?;
                 if let Some(opening) = opening.filter(|_| !postings.is_empty()) {
-                    writer.begin(opening, decimals(exchange, balance.1))?;
+                    writer.begin(opening, decimals(exchange, currency))?;
                     let mut total = last.total();
                     for posting in &postings {
                         total += posting.amount;

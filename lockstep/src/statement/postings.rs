@@ -50,7 +50,8 @@ impl PostingFinder {
     pub(super) fn postings(
         &mut self,
         replica: &Replica<Exchange>,
-        (account, currency): (AccountId, CurrencyId),
+        account: AccountId,
+        currency: CurrencyId,
         change: i128,
     ) -> anyhow::Result<Vec<Posting>> {
         let exchange = replica.machine();

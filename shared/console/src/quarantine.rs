@@ -159,17 +159,19 @@ pub fn submit(
     out: &mut impl Write,
 ) -> anyhow::Result<()> {
     loop {
-        let (mut done, mut refused) = (false, None);
+        let (mut done, mut rejection) = (false, None);
         client.repeat(signed, "the supervisors' decision", &mut |message| match message {
             Message::Quarantined(list) => done |= list.iter().any(|known| known.position == position),
-            Message::QuarantineRefused { position: other, why } if *other == position => refused = Some(*why),
+            Message::QuarantineRefused { position: other, why } if *other == position => {
+                rejection = Some(*why)
+            }
             _ => {}
         })?;
         if done {
             writeln!(out, "Quarantined: {position}. The engines that stop before it continue.")?;
             return Ok(());
         }
-        if let Some(why) = refused {
+        if let Some(why) = rejection {
             bail!("the supervisors reject it: {why}; nothing was changed");
         }
     }

@@ -220,9 +220,9 @@ pub fn exit_command(result: anyhow::Result<()>) -> ExitCode {
 /// Maps a fatal error to the exit status of the process.
 #[must_use]
 pub fn exit_code(error: &anyhow::Error) -> u8 {
-    let is_refusal = |cause: &(dyn std::error::Error + 'static)| {
+    let is_misconfiguration = |cause: &(dyn std::error::Error + 'static)| {
         cause.downcast_ref::<ConfigurationError>().is_some_and(|error| !error.is_unresolved_name())
             || cause.is::<ConfigurationConflict>()
     };
-    if error.chain().any(is_refusal) { EXIT_MISCONFIGURED } else { 1 }
+    if error.chain().any(is_misconfiguration) { EXIT_MISCONFIGURED } else { 1 }
 }

@@ -55,30 +55,30 @@ pub fn parse_size(text: &str) -> Result<u64, String> {
 
 /// Parses a percentage into thousandths.
 pub fn parse_share(text: &str) -> Result<u32, String> {
-    let refused = || {
+    let reject = || {
         format!(
             "\"{text}\" is not a share: write 0% to 100%, at most one digit after the decimal point, as in \"5%\""
         )
     };
     let (number, unit) = split(text);
     let (whole, tenth) = number.split_once('.').unwrap_or((number, "0"));
-    let whole: u32 = whole.parse().map_err(|_| refused())?;
-    let tenth: u32 = Some(tenth).filter(|t| t.len() == 1).and_then(|t| t.parse().ok()).ok_or_else(refused)?;
+    let whole: u32 = whole.parse().map_err(|_| reject())?;
+    let tenth: u32 = Some(tenth).filter(|t| t.len() == 1).and_then(|t| t.parse().ok()).ok_or_else(reject)?;
     let per_mille = whole.checked_mul(10).map(|w| w + tenth).filter(|share| *share <= 1_000);
-    per_mille.filter(|_| unit == "%").ok_or_else(refused)
+    per_mille.filter(|_| unit == "%").ok_or_else(reject)
 }
 
 /// Parses a decimal string into an integer scaled by 10^`decimals`: "12.5" with two decimals is 1250.
 pub fn parse_scaled(text: &str, decimals: u8) -> Result<i128, String> {
-    let refused = || format!("\"{text}\" is not a number with at most {decimals} decimals, as in \"1250\"");
+    let reject = || format!("\"{text}\" is not a number with at most {decimals} decimals, as in \"1250\"");
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = |text: &str| text.bytes().all(|b| b.is_ascii_digit());
     let fits = fraction.len() <= usize::from(decimals) && !text.ends_with('.');
     if whole.is_empty() || !digits(whole) || !digits(fraction) || !fits {
-        return Err(refused());
+        return Err(reject());
     }
     let padded = format!("{whole}{fraction:0<width$}", width = usize::from(decimals));
-    padded.parse().map_err(|_| refused())
+    padded.parse().map_err(|_| reject())
 }
 
 macro_rules! from_text {

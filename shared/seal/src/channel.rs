@@ -293,22 +293,22 @@ mod tests {
                 2 => drop(records.remove(at)),
                 _ => {}
             }
-            let (mut received, mut refused) = (Vec::new(), false);
+            let (mut received, mut rejected) = (Vec::new(), false);
             for record in &records {
                 match there.decrypt(record, &mut received) {
-                    Ok(()) => prop_assert!(!refused, "nothing is accepted after a manipulated record"),
+                    Ok(()) => prop_assert!(!rejected, "nothing is accepted after a manipulated record"),
                     Err(_) => {
-                        refused = true;
+                        rejected = true;
                         break;
                     }
                 }
             }
             prop_assert!(sent.starts_with(&received));
             match manipulation {
-                0 | 1 => prop_assert!(refused),
+                0 | 1 => prop_assert!(rejected),
                 // Removing the last record goes unnoticed, and affects no other.
-                2 => prop_assert!(refused || at == records.len()),
-                _ => prop_assert!(!refused && received == sent),
+                2 => prop_assert!(rejected || at == records.len()),
+                _ => prop_assert!(!rejected && received == sent),
             }
             // A side does not accept its own records.
             let mut own = Vec::new();

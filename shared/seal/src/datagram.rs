@@ -94,8 +94,8 @@ pub struct DatagramSealer {
 impl DatagramSealer {
     /// Creates a sealer with an output buffer of `room` bytes.
     #[must_use]
-    pub fn new(key: Key, sender: SenderId, room: usize) -> Self {
-        Self { key, sender, last: Nanos(0), sealed: Vec::with_capacity(room), cipher: None }
+    pub fn new(key: Key, sender: SenderId, capacity: usize) -> Self {
+        Self { key, sender, last: Nanos(0), sealed: Vec::with_capacity(capacity), cipher: None }
     }
 
     /// Switches from keyed BLAKE3 to AES-GCM encryption, which is faster for long datagrams. Receivers must

@@ -32,18 +32,18 @@ pub fn read_credentials<Secret: From<String>>(
 ) -> Result<BTreeMap<String, (usize, Secret)>, CredentialsError> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let line = |at: usize| text[..at.min(text.len())].matches('\n').count() + 1;
-    let refused = |line: usize| {
+    let reject = |line: usize| {
         let reason = "this is no line of the form COMPID = \"…\", or the CompID has one already (one with other characters than letters, \
                       digits, - and _ stands in quotes)";
         CredentialsError::Refused { path: path.to_owned(), line, reason: reason.to_owned() }
     };
     let entries: BTreeMap<String, Spanned<String>> =
-        toml::from_str(text).map_err(|error| refused(line(error.span().map_or(0, |span| span.start))))?;
+        toml::from_str(text).map_err(|error| reject(line(error.span().map_or(0, |span| span.start))))?;
     let mut lines = BTreeMap::new();
     for (comp_id, value) in entries {
         let line = line(value.span().start);
         if lines.insert(comp_id.trim().to_owned(), (line, value.into_inner().into())).is_some() {
-            return Err(refused(line));
+            return Err(reject(line));
         }
     }
     Ok(lines)

@@ -53,8 +53,8 @@ pub fn read(path: &Path) -> Result<Zeroizing<String>, SecretsError> {
         if metadata.permissions().mode() & OTHERS != 0 {
             return Ok(None);
         }
-        let room = usize::try_from(metadata.len()).unwrap_or_default() + 1;
-        let mut text = Zeroizing::new(String::with_capacity(room));
+        let capacity = usize::try_from(metadata.len()).unwrap_or_default() + 1;
+        let mut text = Zeroizing::new(String::with_capacity(capacity));
         file.read_to_string(&mut text)?;
         if text.starts_with(BYTE_ORDER_MARK) {
             text.drain(..BYTE_ORDER_MARK.len_utf8());

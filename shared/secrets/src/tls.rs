@@ -161,15 +161,15 @@ mod tests {
         let (one, other) = (self_signed(), self_signed());
         let [certificate, key] = ["gateway.pem", "gateway.key"].map(|name| directory.path().join(name));
         let files = Tls { certificate, key, client_ca: None, client_required: false };
-        let refusal = || format!("{:#}", server_config(&files).unwrap_err());
-        assert!(refusal().contains("gateway.pem"), "{}", refusal());
+        let rejection = || format!("{:#}", server_config(&files).unwrap_err());
+        assert!(rejection().contains("gateway.pem"), "{}", rejection());
         crate::write(&files.certificate, &one.cert.pem()).unwrap();
         crate::write(&files.key, "nothing").unwrap();
-        assert!(refusal().contains("gateway.key holds no private key"), "{}", refusal());
+        assert!(rejection().contains("gateway.key holds no private key"), "{}", rejection());
         crate::write(&files.key, &other.signing_key.serialize_pem()).unwrap();
-        assert!(refusal().contains("do not match"), "{}", refusal());
+        assert!(rejection().contains("do not match"), "{}", rejection());
         std::fs::set_permissions(&files.key, std::fs::Permissions::from_mode(0o644)).unwrap();
-        assert!(refusal().contains("every user of this host"), "{}", refusal());
+        assert!(rejection().contains("every user of this host"), "{}", rejection());
         crate::write(&files.key, &one.signing_key.serialize_pem()).unwrap();
         assert!(server_config(&files).is_ok());
     }

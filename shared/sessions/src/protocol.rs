@@ -214,7 +214,8 @@ impl EventBody {
 
 /// Decodes the head and payload of a service command.
 pub fn read_command<'a>(frame: &Frame<'a>) -> Result<(Head, &'a [u8]), FrameError> {
-    let (head, payload) = read::<Head>(COMMAND_KIND, frame.header().kind, frame.parts())?;
+    let (body, attachments) = frame.parts();
+    let (head, payload) = read::<Head>(COMMAND_KIND, frame.header().kind, body, attachments)?;
     if head.is_command() {
         Ok((head, payload))
     } else {
@@ -224,13 +225,15 @@ pub fn read_command<'a>(frame: &Frame<'a>) -> Result<(Head, &'a [u8]), FrameErro
 
 /// Decodes the body and payload of a service event.
 pub fn read_event<'a>(event: &Event<'a>) -> Result<(EventBody, &'a [u8]), FrameError> {
-    read(EVENT_KIND, event.header().kind, event.parts())
+    let (body, attachments) = event.parts();
+    read(EVENT_KIND, event.header().kind, body, attachments)
 }
 
 fn read<'a, B: TryFromBytes>(
     expected: u8,
     kind: u8,
-    (body, attachments): (&[u8], Attachments<'a>),
+    body: &[u8],
+    attachments: Attachments<'a>,
 ) -> Result<(B, &'a [u8]), FrameError> {
     if kind != expected {
         return Err(FrameError::UnknownKind { kind });

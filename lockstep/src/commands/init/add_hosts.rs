@@ -85,8 +85,8 @@ mod tests {
         let add = |numbers: &[u8]| add_hosts(&AddHostsArgs { hosts: hosts(numbers), config: config.clone() });
         let first = std::fs::read_to_string(&config).unwrap();
         for (numbers, reason) in [(&[2][..], "an even number of loggers"), (&[1, 2], "10.0.0.1 is in")] {
-            let refusal = format!("{:#}", add(numbers).unwrap_err());
-            assert!(refusal.contains(reason), "{refusal}");
+            let rejection = format!("{:#}", add(numbers).unwrap_err());
+            assert!(rejection.contains(reason), "{rejection}");
             assert_eq!(std::fs::read_to_string(&config).unwrap(), first);
         }
         add(&[2, 3]).unwrap();

@@ -241,8 +241,8 @@ mod tests {
         assert_eq!(configuration.network.ttl, 1);
         assert!(configuration.nodes.iter().filter_map(|node| node.fix).all(|fix| fix.port() == 9_878));
         let too_few = NewCluster { shape: Shape::ThreeHosts, hosts: &hosts[..2], ..NewCluster::DEVELOPMENT };
-        let refusal = parse_cluster(too_few).unwrap_err().to_string();
-        assert!(refusal.contains("2 hosts: the topology three-hosts has 3 processes"), "{refusal}");
+        let rejection = parse_cluster(too_few).unwrap_err().to_string();
+        assert!(rejection.contains("2 hosts: the topology three-hosts has 3 processes"), "{rejection}");
     }
 
     #[test]
@@ -251,10 +251,10 @@ mod tests {
             let directory = tempfile::tempdir().unwrap();
             let path = directory.path().join(name);
             std::fs::write(&path, "mine").unwrap();
-            let refusal = write(&directory.path().join("cluster.toml"), NewCluster::DEVELOPMENT)
+            let rejection = write(&directory.path().join("cluster.toml"), NewCluster::DEVELOPMENT)
                 .unwrap_err()
                 .to_string();
-            assert!(refusal.contains(&format!("{name} exists already")), "{refusal}");
+            assert!(rejection.contains(&format!("{name} exists already")), "{rejection}");
             assert_eq!(std::fs::read_to_string(&path).unwrap(), "mine");
             assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 1, "nothing else is written");
         }

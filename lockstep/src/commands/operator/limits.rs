@@ -214,10 +214,10 @@ impl RaiseLimitArgs {
         let hot = hot_engine(board, configuration)
             .context("no hot engine has reported its limits: see `lockstep status`")?;
         let free = engines(board, configuration).map(|(host, found)| (host, found.free_memory));
-        self.check_room(&hot.limits, free)
+        self.check_capacity(&hot.limits, free)
     }
 
-    fn check_room(
+    fn check_capacity(
         &self,
         usage: &[LimitUsage],
         free: impl Iterator<Item = (Ipv4Addr, Option<u64>)>,
@@ -267,13 +267,13 @@ mod tests {
         let raise = |value, free: &[(u8, Option<u64>)]| {
             let hosts = free.iter().map(|(host, free)| (Ipv4Addr::new(10, 0, 0, *host), *free));
             let args = RaiseLimitArgs { limit: EngineLimit::Names, value };
-            args.check_room(&usage(), hosts).map_err(|error| error.to_string())
+            args.check_capacity(&usage(), hosts).map_err(|error| error.to_string())
         };
         assert!(raise(1_000, &[]).is_err_and(|why| why.contains("names is 1000 already")));
         assert_eq!(raise(1_000_000, &[(1, None), (2, Some(1 << 30))]), Ok(()));
         // Each id takes 96 bytes.
-        let refused = raise(1_000_000, &[(1, Some(1 << 30)), (2, Some(150 << 20)), (2, Some(150 << 20))]);
-        assert!(refused.is_err_and(|why| why.contains("182 MiB more at 10.0.0.2, where 150 MiB are free")));
+        let rejection = raise(1_000_000, &[(1, Some(1 << 30)), (2, Some(150 << 20)), (2, Some(150 << 20))]);
+        assert!(rejection.is_err_and(|why| why.contains("182 MiB more at 10.0.0.2, where 150 MiB are free")));
     }
 
     #[test]

@@ -81,16 +81,16 @@ impl InstructionClient {
             self.send_at = self.monitor.now().saturating_add(REPEAT_INTERVAL);
             self.monitor.send(Message::Instruction(signed.clone()));
         }
-        let mut refusal = None;
+        let mut rejection = None;
         self.receive(waiting_for, &mut |message| {
             if let Message::InstructionRefused { id, why } = message
                 && (*id == own || *id == 0)
             {
-                refusal = Some(why.clone());
+                rejection = Some(why.clone());
             }
             on_message(message);
         })?;
-        match refusal {
+        match rejection {
             // Keep retrying while time remains: commands from the admin API may have filled the queue only
             // briefly.
             Some(InstructionRefusal::TooManyPending)

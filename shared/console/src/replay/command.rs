@@ -100,10 +100,10 @@ impl ReplayArgs {
             }
             Ok(ControlFlow::Continue(()))
         })?;
-        self.tell(&replica, &executed, out)
+        self.write_summary(&replica, &executed, out)
     }
 
-    fn tell(
+    fn write_summary(
         &self,
         replica: &Replica<impl Machine>,
         executed: &Executed,

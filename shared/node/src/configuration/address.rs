@@ -242,8 +242,8 @@ mod tests {
             ("none:80", "no address"),
             ("unknown:80", "cannot be resolved (no such name)"),
         ] {
-            let refused = resolve(text).unwrap_err();
-            assert!(refused.contains(reason), "{text}: {refused}");
+            let rejection = resolve(text).unwrap_err();
+            assert!(rejection.contains(reason), "{text}: {rejection}");
         }
     }
 
@@ -258,8 +258,8 @@ mod tests {
 
     #[test]
     fn the_streams_need_ipv4() {
-        let refused = "[fd00::1]:31010".parse::<HostPort>().unwrap().ipv4(&look_up).unwrap_err();
-        assert!(refused.contains("IPv4 multicast"), "{refused}");
+        let rejection = "[fd00::1]:31010".parse::<HostPort>().unwrap().ipv4(&look_up).unwrap_err();
+        assert!(rejection.contains("IPv4 multicast"), "{rejection}");
     }
 
     #[test]

@@ -22,14 +22,14 @@ pub(super) fn loggers_without(
     let mut without = BTreeSet::new();
     for entry in &file.node {
         let node = entry.get_ref();
-        let refused = |reason| Err(source.error_at(entry, format!("node \"{}\": {reason}", node.name)));
+        let reject = |reason| Err(source.error_at(entry, format!("node \"{}\": {reason}", node.name)));
         if node.events.is_some() && node.role != Role::Logger {
-            return refused("events belongs to loggers only");
+            return reject("events belongs to loggers only");
         }
         if node.events == Some(false) {
             without.insert(NodeId(node.id));
             if loggers - without.len() < MIN_JOURNALS {
-                return refused(
+                return reject(
                     "two loggers must keep a journal of events, or the only one: remove events = false",
                 );
             }

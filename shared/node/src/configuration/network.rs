@@ -107,16 +107,16 @@ fn key(source: &SourceFile<'_>, file: &File) -> Result<Option<Key>, Configuratio
     let Some(path) = &file.network.key else { return Ok(None) };
     let path = source.resolve(path);
     let shown = path.display();
-    let refused = |reason: String| source.error_in("network", "key", reason);
-    let metadata = fs::metadata(&path).map_err(|error| refused(format!("cannot read {shown}: {error}")))?;
+    let reject = |reason: String| source.error_in("network", "key", reason);
+    let metadata = fs::metadata(&path).map_err(|error| reject(format!("cannot read {shown}: {error}")))?;
     if metadata.permissions().mode() & OTHER_USERS != 0 {
-        return Err(refused(format!(
+        return Err(reject(format!(
             "every user of this host may read {shown}: `chmod o= {shown}`, and make a new key if one may have read it"
         )));
     }
-    let text = fs::read_to_string(&path).map_err(|error| refused(format!("cannot read {shown}: {error}")))?;
+    let text = fs::read_to_string(&path).map_err(|error| reject(format!("cannot read {shown}: {error}")))?;
     let key = Key::parse(text.trim()).ok_or_else(|| {
-        refused(format!(
+        reject(format!(
             "{shown} must hold 64 hexadecimal digits, as `openssl rand -hex 32` prints them, and while the key is replaced a second such line"
         ))
     })?;

@@ -239,76 +239,74 @@ fn node(
     if let Some(reason) = name_error(&raw.name, "node") {
         return Err(source.error_at(entry, reason));
     }
-    let refused = |reason: &str| Err(source.error_at(entry, format!("node \"{}\": {reason}", raw.name)));
+    let reject = |reason: &str| Err(source.error_at(entry, format!("node \"{}\": {reason}", raw.name)));
     if raw.id == 0 || raw.id >= NODE_LIMIT {
-        return refused(&format!("id must be between 1 and {}", NODE_LIMIT - 1));
+        return reject(&format!("id must be between 1 and {}", NODE_LIMIT - 1));
     }
     let NodeAddresses { address, commands, listeners, publisher, .. } = match names.addresses_of(raw) {
         Ok(addresses) => addresses,
-        Err(reason) => return refused(&reason),
+        Err(reason) => return reject(&reason),
     };
     if address.ip().is_multicast() || address.ip().is_unspecified() || address.port() == 0 {
-        return refused("address must be this host's own address and a port, as in \"127.0.0.1:31010\"");
+        return reject("address must be this host's own address and a port, as in \"127.0.0.1:31010\"");
     }
     if raw.mode.is_some() != (raw.role == Role::Engine) {
-        return refused("mode = \"hot\" or \"warm\" belongs to every engine, and to engines only");
+        return reject("mode = \"hot\" or \"warm\" belongs to every engine, and to engines only");
     }
     if raw.commands.is_some() != (raw.role == Role::Sequencer) {
-        return refused("commands = \"address:port\" belongs to every sequencer, and to sequencers only");
+        return reject("commands = \"address:port\" belongs to every sequencer, and to sequencers only");
     }
     if commands.is_some_and(|commands| commands.port() == 0 || commands == address) {
-        return refused("commands needs a port of its own, as in \"127.0.0.1:31021\"");
+        return reject("commands needs a port of its own, as in \"127.0.0.1:31021\"");
     }
     let clients: Vec<SocketAddr> = listeners.fix.into_iter().chain(listeners.fix_tls).collect();
     if clients.iter().any(|address| address.port() == 0) || matches!(clients[..], [fix, tls] if fix == tls) {
-        return refused("fix and fix_tls need a port each, as in \"127.0.0.1:9878\"");
+        return reject("fix and fix_tls need a port each, as in \"127.0.0.1:9878\"");
     }
     if clients.is_empty() == (raw.role == Role::Gateway) {
         if file.cluster.application.is_some() {
-            return refused("clients = \"address:port\" belongs to every gateway, and to gateways only");
+            return reject("clients = \"address:port\" belongs to every gateway, and to gateways only");
         }
-        return refused(
+        return reject(
             "fix = \"address:port\" belongs to every gateway, or fix_tls, or both; and to gateways only",
         );
     }
     if raw.role == Role::Relay && file.relay.is_none() {
-        return refused("a relay needs a section [relay] that says where the other site is");
+        return reject("a relay needs a section [relay] that says where the other site is");
     }
     if raw.fix_tls.is_some() && file.fix.tls.is_none() {
-        return refused("fix_tls needs a section [fix.tls] with certificate and key");
+        return reject("fix_tls needs a section [fix.tls] with certificate and key");
     }
     if raw.feed.is_some() != (raw.role == Role::Publisher) {
-        return refused("feed = \"group:port\" belongs to every publisher, and to publishers only");
+        return reject("feed = \"group:port\" belongs to every publisher, and to publishers only");
     }
     if raw.depth.is_some() && raw.feed.is_none() || raw.levels.is_some() && raw.depth.is_none() {
-        return refused(
-            "depth = \"group:port\" belongs to publishers only, and levels to those with a depth",
-        );
+        return reject("depth = \"group:port\" belongs to publishers only, and levels to those with a depth");
     }
     if raw.levels.is_some_and(|levels| !(1..=MAX_LEVELS).contains(&levels)) {
-        return refused(&format!("levels must be between 1 and {MAX_LEVELS}"));
+        return reject(&format!("levels must be between 1 and {MAX_LEVELS}"));
     }
     if let Some(reason) = web::address_error(raw, &listeners, &file.web) {
-        return refused(reason);
+        return reject(reason);
     }
     if let Some(metrics) = listeners.metrics {
         let Listeners { fix, fix_tls, http, api, .. } = listeners;
         let others = [tcp_address(raw.role, address), fix, fix_tls, http, api];
         if metrics.port() == 0 || others.contains(&listeners.metrics) {
-            return refused("metrics needs a port of its own, as in \"127.0.0.1:9464\"");
+            return reject("metrics needs a port of its own, as in \"127.0.0.1:9464\"");
         }
     }
     if let Some(reason) = publisher.error(raw, &[Some(address.into()), listeners.metrics], &file.fix) {
-        return refused(reason);
+        return reject(reason);
     }
     let priority = raw.priority.unwrap_or(file.threads.priority);
     if priority > MAX_PRIORITY {
-        return refused("priority must be between 0 (an ordinary thread) and 99");
+        return reject("priority must be between 0 (an ordinary thread) and 99");
     }
     let idle = raw.idle.unwrap_or(file.threads.idle);
     let never_sleeps = matches!(idle, IdleStrategy::Spin | IdleStrategy::Yield);
     if priority > 0 && never_sleeps && raw.pin.is_empty() {
-        return refused(
+        return reject(
             "threads that never sleep (idle = \"spin\" or \"yield\") and go before all others (priority above 0) need cores of \
              their own: add pin = [..], or configure idle = \"block\"",
         );

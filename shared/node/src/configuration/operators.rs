@@ -44,16 +44,16 @@ pub(super) fn operators(source: &SourceFile<'_>, file: &File) -> Result<Operator
     let mut entries = Vec::new();
     for entry in &file.operator {
         let raw = entry.get_ref();
-        let refused = |reason: String| source.error_at(entry, format!("operator \"{}\": {reason}", raw.name));
-        let name = ascii(&raw.name, OperatorName::new).map_err(|why| refused(format!("the name {why}")))?;
+        let reject = |reason: String| source.error_at(entry, format!("operator \"{}\": {reason}", raw.name));
+        let name = ascii(&raw.name, OperatorName::new).map_err(|why| reject(format!("the name {why}")))?;
         if !names.insert(name) {
-            return Err(refused("another operator has that name already".to_owned()));
+            return Err(reject("another operator has that name already".to_owned()));
         }
         let key = wire::hexadecimal(&raw.key).ok_or_else(|| {
-            refused("key must be the 64 hexadecimal digits that `lockstep operator` printed".to_owned())
+            reject("key must be the 64 hexadecimal digits that `lockstep operator` printed".to_owned())
         })?;
         if raw.may.is_empty() {
-            return Err(refused(
+            return Err(reject(
                 "may must name at least one permission, or the operator can do nothing".to_owned(),
             ));
         }

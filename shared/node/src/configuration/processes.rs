@@ -44,26 +44,26 @@ pub(super) fn processes(
         if let Some(reason) = super::nodes::name_error(&raw.name, "process") {
             return Err(source.error_at(entry, reason));
         }
-        let refused =
+        let reject =
             |reason: &str| Err(source.error_at(entry, format!("process \"{}\": {reason}", raw.name)));
         if nodes.iter().any(|node| node.name == raw.name) {
-            return refused("a node has that name already");
+            return reject("a node has that name already");
         }
         if processes.iter().any(|other| other.name == raw.name) {
-            return refused("another process has that name already");
+            return reject("another process has that name already");
         }
         let threads: Vec<&[Spanned<String>]> = match (&raw.nodes, &raw.threads) {
             (Some(nodes), None) => vec![nodes],
             (None, Some(threads)) => threads.iter().map(Vec::as_slice).collect(),
             _ => {
-                return refused(
+                return reject(
                     "it needs either nodes = [\"NODE\", ..], which share one thread, or threads = [[\"NODE\", ..], ..] \
                      with a list for each thread",
                 );
             }
         };
         if threads.is_empty() || threads.iter().any(|thread| thread.is_empty()) {
-            return refused("each of its threads needs at least one node");
+            return reject("each of its threads needs at least one node");
         }
         for name in threads.iter().copied().flatten() {
             let node = name.get_ref().as_str();

@@ -466,9 +466,9 @@ impl<'de> Deserialize<'de> for Kept {
         if text == "all" {
             return Ok(Self(None));
         }
-        let refused =
+        let reject =
             |_| D::Error::custom(format!("\"{text}\" is neither \"all\" nor a duration, as in \"90d\""));
-        parse_duration(&text).map(|time| Self(Some(time))).map_err(refused)
+        parse_duration(&text).map(|time| Self(Some(time))).map_err(reject)
     }
 }
 

@@ -36,15 +36,15 @@ pub(super) fn reachability(
     }
     for (entry, node) in file.node.iter().zip(nodes) {
         let raw = entry.get_ref();
-        let refused = |reason: &str| Err(source.error_at(entry, format!("node \"{}\": {reason}", node.name)));
+        let reject = |reason: &str| Err(source.error_at(entry, format!("node \"{}\": {reason}", node.name)));
         if let Some(listen) = raw.listen.or(network.listen) {
             if listen.is_multicast() {
-                return refused("listen must be an address of its host, or \"0.0.0.0\" for all of them");
+                return reject("listen must be an address of its host, or \"0.0.0.0\" for all of them");
             }
             found.listen.insert(node.id, listen);
         }
         if !raw.consumers.is_empty() && (node.role != Role::Publisher || found.has_multicast) {
-            return refused(
+            return reject(
                 "consumers belongs to publishers, with network.transport = \"unicast\" or \"aeron-unicast\"",
             );
         }
@@ -57,11 +57,11 @@ pub(super) fn reachability(
             continue;
         }
         let Some(port) = network.discovery_port.checked_add(node.id.0) else {
-            return refused("network.discovery_port plus its id is above 65535: lower discovery_port");
+            return reject("network.discovery_port plus its id is above 65535: lower discovery_port");
         };
         let own = SocketAddrV4::new(*node.address.ip(), port);
         if let Some(other) = nodes.iter().find(|other| other.address == own || other.commands == Some(own)) {
-            return refused(&format!(
+            return reject(&format!(
                 "network.discovery_port plus its id is port {port}, which node \"{}\" has: choose another discovery_port",
                 other.name
             ));

@@ -34,25 +34,25 @@ pub enum Destination {
 
 pub(super) fn reports(source: &SourceFile<'_>, file: &File) -> Result<Reports, ConfigurationError> {
     let raw = &file.reports;
-    let refused = |key, reason: String| Err(source.error_in("reports", key, reason));
+    let reject = |key, reason: String| Err(source.error_in("reports", key, reason));
     if raw.store.is_empty() {
-        return refused(
+        return reject(
             "store",
             "store must be a directory, or a URL as in \"s3://bucket/folder\"".to_owned(),
         );
     }
     if !ROW_LIMITS.contains(&raw.rows) {
-        return refused(
+        return reject(
             "rows",
             format!("rows must be between {} and {}, not {}", ROW_LIMITS.start(), ROW_LIMITS.end(), raw.rows),
         );
     }
     if !INTERVAL_LIMITS.contains(&raw.every.0) {
-        return refused("every", "every must be between 100ms and 1h".to_owned());
+        return reject("every", "every must be between 100ms and 1h".to_owned());
     }
     let store = match expand_home(Path::new(&raw.store)).to_str() {
         Some(store) => store.to_owned(),
-        None => return refused("store", "the path of the home directory in store is not UTF-8".to_owned()),
+        None => return reject("store", "the path of the home directory in store is not UTF-8".to_owned()),
     };
     Ok(Reports { store, rows: raw.rows, every: raw.every.0 })
 }

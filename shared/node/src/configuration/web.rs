@@ -49,8 +49,8 @@ pub(super) fn payments(
 ) -> Result<Option<PaymentService>, ConfigurationError> {
     let Some(PaymentService { url, token }) = &file.payments else { return Ok(None) };
     let url = url.trim_end_matches('/').to_owned();
-    let plain = url.strip_prefix("http://").and_then(|address| address.parse::<SocketAddr>().ok());
-    if !url.starts_with("https://") && !plain.is_some_and(|address| address.ip().is_loopback()) {
+    let cleartext = url.strip_prefix("http://").and_then(|address| address.parse::<SocketAddr>().ok());
+    if !url.starts_with("https://") && !cleartext.is_some_and(|address| address.ip().is_loopback()) {
         let reason = "payments.url begins with https://, or is on this host, as in \"http://127.0.0.1:8095\"";
         return Err(source.error_in("web", "payments", reason));
     }
@@ -69,24 +69,24 @@ pub struct GatewayTls {
 
 pub(super) fn web(source: &SourceFile<'_>, all: &raw::File) -> Result<Web, ConfigurationError> {
     let file = &all.web;
-    let refused = |key: &str, reason: &str| Err(source.error_in("web", key, reason));
+    let reject = |key: &str, reason: &str| Err(source.error_in("web", key, reason));
     if file.max_connections == 0 || file.max_per_address == 0 {
-        return refused(
+        return reject(
             "max_",
             "max_connections and max_per_address must be at least 1, or no client can connect",
         );
     }
     if file.max_rate == 0 || file.max_key_rate == 0 {
-        return refused(
+        return reject(
             "max_rate",
             "max_rate and max_key_rate must be at least 1, or every request is rejected",
         );
     }
     if file.threads.is_some_and(|threads| !(1..=64).contains(&threads)) {
-        return refused("threads", "threads must be 1 to 64");
+        return reject("threads", "threads must be 1 to 64");
     }
     if file.max_customer_rate.is_some_and(|rate| rate < file.max_key_rate) {
-        return refused("max_customer_rate", "max_customer_rate must be at least max_key_rate");
+        return reject("max_customer_rate", "max_customer_rate must be at least max_key_rate");
     }
     let is_origin = |origin: &String| {
         let host = origin.strip_prefix("https://").or_else(|| origin.strip_prefix("http://"));
@@ -95,22 +95,22 @@ pub(super) fn web(source: &SourceFile<'_>, all: &raw::File) -> Result<Web, Confi
         })
     };
     if !file.origins.iter().all(is_origin) {
-        return refused(
+        return reject(
             "origins",
             "an origin is a scheme and a host, as in \"https://desk.example\", without a path",
         );
     }
     let gateways = file.gateway_ca.as_ref();
     if gateways.is_none() && file.gateway_name.is_some() {
-        return refused("gateway_name", "gateway_name needs gateway_ca: the authorities to trust");
+        return reject("gateway_name", "gateway_name needs gateway_ca: the authorities to trust");
     }
     if gateways.is_some() {
         if all.node.iter().all(|node| node.get_ref().fix_tls.is_none()) {
-            return refused("gateway_ca", "gateway_ca is for gateways with fix_tls, and there is none");
+            return reject("gateway_ca", "gateway_ca is for gateways with fix_tls, and there is none");
         }
         if all.fix.tls.as_ref().is_some_and(|tls| tls.get_ref().wants_certificates()) {
             let reason = "web nodes have no certificates of their own: with gateway_ca, [fix.tls] needs client_certificate = \"optional\"";
-            return refused("gateway_ca", reason);
+            return reject("gateway_ca", reason);
         }
     }
     Ok(Web {

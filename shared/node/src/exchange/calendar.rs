@@ -15,7 +15,7 @@ pub(super) fn calendar(
 ) -> Result<Option<TradingCalendar>, ConfigurationError> {
     let Some(raw) = &file.calendar else { return Ok(None) };
     let raw::Calendar { zone, weekdays, holidays, half_days, .. } = raw.get_ref();
-    let refused = |reason: String| source.error_at(raw, format!("[calendar]: {reason}"));
+    let reject = |reason: String| source.error_at(raw, format!("[calendar]: {reason}"));
     let mut hours = trading_hours(raw.get_ref());
     // The end of day forces a closing auction that is still running to uncross. So the default end of day
     // leaves time for the longest possible auction.
@@ -28,7 +28,7 @@ pub(super) fn calendar(
     let weekdays = match weekdays {
         None => Weekdays::MONDAY_TO_FRIDAY,
         Some(days) if days.is_empty() => {
-            return Err(refused("weekdays must name one day at least, as in [\"monday\"]".to_owned()));
+            return Err(reject("weekdays must name one day at least, as in [\"monday\"]".to_owned()));
         }
         Some(days) => days.iter().map(|day| day.0).collect(),
     };
@@ -37,16 +37,16 @@ pub(super) fn calendar(
     for entry in half_days {
         let half_day = entry.get_ref();
         let date = half_day.date.0;
-        let refused = |reason: &str| source.error_at(entry, format!("[calendar]: half day {date} {reason}"));
+        let reject = |reason: &str| source.error_at(entry, format!("[calendar]: half day {date} {reason}"));
         if holidays.contains(&date) {
-            return Err(refused("is a holiday too: take it out of one of the two"));
+            return Err(reject("is a holiday too: take it out of one of the two"));
         }
         if special_days.insert(date, half_day.hours(&hours)).is_some() {
-            return Err(refused("is listed twice"));
+            return Err(reject("is listed twice"));
         }
     }
     let calendar = TradingCalendar::new(zone.0.clone(), weekdays, hours, holidays, special_days);
-    calendar.map(Some).map_err(|error| refused(error.to_string()))
+    calendar.map(Some).map_err(|error| reject(error.to_string()))
 }
 
 /// The hours of ordinary days.

@@ -243,9 +243,9 @@ impl Configuration {
             let configured = self.market_terms(terms);
             // A sequencer does not see the attachments of commands after its snapshot, so it may lack an
             // instrument's extended terms. Skip the comparison in that case.
-            let is_plain = !self.extensions.markets.contains_key(&id);
+            let has_default_terms = !self.extensions.markets.contains_key(&id);
             let Some(defined) =
-                log.markets.get(&id).copied().or_else(|| is_plain.then(|| MarketTerms::of(known)))
+                log.markets.get(&id).copied().or_else(|| has_default_terms.then(|| MarketTerms::of(known)))
             else {
                 continue;
             };

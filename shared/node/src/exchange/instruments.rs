@@ -34,17 +34,17 @@ pub(super) fn instruments(
     let mut instruments = Vec::new();
     for entry in &file.instrument {
         let raw = entry.get_ref();
-        let refused =
+        let reject =
             |reason: String| source.error_at(entry, format!("instrument \"{}\": {reason}", raw.symbol));
         if raw.id == 0 || raw.id >= file.engine.instruments {
             let most = file.engine.instruments.saturating_sub(1);
             let reason = format!("id {} must be between 1 and {most} ([engine] instruments)", raw.id);
-            return Err(refused(reason));
+            return Err(reject(reason));
         }
         if !ids.insert(raw.id) {
-            return Err(refused(format!("id {} is taken", raw.id)));
+            return Err(reject(format!("id {} is taken", raw.id)));
         }
-        let mut terms = terms(raw, currencies, participants).map_err(refused)?;
+        let mut terms = terms(raw, currencies, participants).map_err(reject)?;
         terms.phase = match (raw.phase, &file.calendar) {
             (Some(phase), _) => phase.into(),
             (None, None) => Phase::Continuous,
@@ -52,7 +52,7 @@ pub(super) fn instruments(
             (None, Some(_)) => Phase::Closed,
         };
         if !symbols.insert(terms.symbol) {
-            return Err(refused("the symbol is taken".to_owned()));
+            return Err(reject("the symbol is taken".to_owned()));
         }
         instruments.push(terms);
     }
@@ -69,14 +69,14 @@ pub(super) fn markets(
     let mut markets = BTreeMap::new();
     for (entry, terms) in file.instrument.iter().zip(instruments) {
         let raw = entry.get_ref();
-        let refused =
+        let reject =
             |reason: String| source.error_at(entry, format!("instrument \"{}\": {reason}", raw.symbol));
-        let market = market(raw, terms, currencies).map_err(refused)?;
+        let market = market(raw, terms, currencies).map_err(reject)?;
         let mut deposits = file.account.iter().flat_map(|account| &account.get_ref().shares);
         if let (Some(base), true) =
             (&raw.base, deposits.any(|deposit| deposit.get_ref().symbol == raw.symbol))
         {
-            return Err(refused(format!(
+            return Err(reject(format!(
                 "it has the base asset {base}, so accounts hold money in {base} and no shares of it"
             )));
         }

@@ -48,16 +48,16 @@ pub(super) fn currencies(
     let mut currencies = Vec::new();
     for entry in &file.currency {
         let raw = entry.get_ref();
-        let refused = |reason: String| source.error_at(entry, reason);
+        let reject = |reason: String| source.error_at(entry, reason);
         check_id(&mut ids, "currency", raw.id.into(), file.engine.currencies, "currencies")
-            .map_err(refused)?;
+            .map_err(reject)?;
         let code = ascii(&raw.code, CurrencyCode::new)
-            .map_err(|error| refused(format!("currency \"{}\": the code {error}", raw.code)))?;
+            .map_err(|error| reject(format!("currency \"{}\": the code {error}", raw.code)))?;
         if !codes.insert(code) {
-            return Err(refused(format!("two currencies have the code \"{code}\"")));
+            return Err(reject(format!("two currencies have the code \"{code}\"")));
         }
         if raw.decimals > MAX_DECIMALS {
-            return Err(refused(format!("currency \"{code}\": decimals must not be above {MAX_DECIMALS}")));
+            return Err(reject(format!("currency \"{code}\": decimals must not be above {MAX_DECIMALS}")));
         }
         currencies.push(CurrencyEntry { id: CurrencyId(raw.id), code, decimals: raw.decimals });
     }
@@ -74,13 +74,13 @@ pub(super) fn participants(
     let mut participants = Vec::new();
     for entry in &file.participant {
         let raw = entry.get_ref();
-        let refused = |reason: String| source.error_at(entry, reason);
+        let reject = |reason: String| source.error_at(entry, reason);
         check_id(&mut ids, "participant", raw.id, file.engine.participants, "participants")
-            .map_err(refused)?;
+            .map_err(reject)?;
         let name = ascii(&raw.name, ParticipantName::new)
-            .map_err(|error| refused(format!("participant {}: the name {error}", raw.id)))?;
+            .map_err(|error| reject(format!("participant {}: the name {error}", raw.id)))?;
         if !names.insert(name) {
-            return Err(refused(format!("two participants are called \"{name}\"")));
+            return Err(reject(format!("two participants are called \"{name}\"")));
         }
         participants.push(ParticipantEntry { id: ParticipantId(raw.id), name, verified: raw.verified });
     }
@@ -104,23 +104,23 @@ pub(super) fn sessions(
     let mut sessions = Vec::new();
     for entry in &file.session {
         let raw = entry.get_ref();
-        let refused = |reason: String| source.error_at(entry, reason);
+        let reject = |reason: String| source.error_at(entry, reason);
         let participant = match raw.participant {
             None => ParticipantId(0),
             Some(id) => participant(participants, id)
-                .map_err(|reason| refused(format!("session \"{}\": {reason}", raw.comp_id)))?,
+                .map_err(|reason| reject(format!("session \"{}\": {reason}", raw.comp_id)))?,
         };
-        let limits = limits(&file.fix, raw).map_err(refused)?;
-        let cancel = cancel_on_disconnect(raw).map_err(refused)?;
-        let schedule = schedule(file, raw)
-            .map_err(|reason| refused(format!("session \"{}\": {reason}", raw.comp_id)))?;
-        for (id, comp_id) in session_ids(raw).map_err(refused)? {
-            check_id(&mut ids, "session", id, file.engine.sessions, "sessions").map_err(refused)?;
+        let limits = limits(&file.fix, raw).map_err(reject)?;
+        let cancel = cancel_on_disconnect(raw).map_err(reject)?;
+        let schedule =
+            schedule(file, raw).map_err(|reason| reject(format!("session \"{}\": {reason}", raw.comp_id)))?;
+        for (id, comp_id) in session_ids(raw).map_err(reject)? {
+            check_id(&mut ids, "session", id, file.engine.sessions, "sessions").map_err(reject)?;
             if !is_comp_id(&comp_id) {
-                return Err(refused(format!("session \"{comp_id}\": {COMP_ID_RULE}")));
+                return Err(reject(format!("session \"{comp_id}\": {COMP_ID_RULE}")));
             }
             if !names.insert(comp_id.clone()) {
-                return Err(refused(format!("two sessions have the CompID \"{comp_id}\"")));
+                return Err(reject(format!("two sessions have the CompID \"{comp_id}\"")));
             }
             let (id, version) = (SessionId(id), raw.version.into());
             sessions.push(SessionEntry {
@@ -141,11 +141,11 @@ pub(super) fn sessions(
 
 /// The default limits and schedule from `[fix]`, which apply to sessions created at run time.
 pub(super) fn created_sessions(file: &File) -> (SessionLimits, SessionSchedule) {
-    let plain: raw::Session =
+    let default_session: raw::Session =
         toml::from_str("id = 0\ncomp_id = \"\"").expect("a session with the keys that it must have");
     // The `[fix]` schedule may be invalid by itself if every configured session overrides it. Fall back to
     // the default in that case.
-    let schedule = schedule(file, &plain).unwrap_or_default();
+    let schedule = schedule(file, &default_session).unwrap_or_default();
     let limit = |value: u32| if value == 0 { u32::MAX } else { value };
     let (rate, in_flight) = (limit(file.fix.max_rate), limit(file.fix.max_in_flight));
     (SessionLimits { rate, hard_rate: limit(file.fix.hard_rate).max(rate), in_flight }, schedule)
@@ -162,12 +162,12 @@ fn drop_copies(
     for entry in &file.session {
         let raw = entry.get_ref();
         let Some(asked) = &raw.drop_copy else { continue };
-        let refused =
+        let reject =
             |reason: String| source.error_at(entry, format!("session \"{}\": {reason}", raw.comp_id));
-        let copies = copied(asked, file, participants, sessions).map_err(refused)?;
-        for (id, _) in session_ids(raw).map_err(refused)? {
+        let copies = copied(asked, file, participants, sessions).map_err(reject)?;
+        for (id, _) in session_ids(raw).map_err(reject)? {
             if copies.contains(&DropCopyEntry { scope: MassScope::Session, subject: id }) {
-                return Err(refused("a session has no copies of its own reports".to_owned()));
+                return Err(reject("a session has no copies of its own reports".to_owned()));
             }
             for DropCopyEntry { scope, subject } in &copies {
                 let count = readers.entry((*scope, *subject)).or_default();
@@ -175,7 +175,7 @@ fn drop_copies(
                 if *count > MOST_DROP_COPIES {
                     let reason =
                         format!("the same reports are copied to more than {MOST_DROP_COPIES} sessions");
-                    return Err(refused(reason));
+                    return Err(reject(reason));
                 }
             }
             if let Some(session) = sessions.iter_mut().find(|session| session.id.0 == id) {
@@ -278,10 +278,10 @@ pub(super) fn accounts(
     let mut accounts = Vec::new();
     for entry in &file.account {
         let raw = entry.get_ref();
-        let refused = |reason: String| source.error_at(entry, reason);
-        check_id(&mut ids, "account", raw.id, file.engine.accounts, "accounts").map_err(refused)?;
+        let reject = |reason: String| source.error_at(entry, reason);
+        check_id(&mut ids, "account", raw.id, file.engine.accounts, "accounts").map_err(reject)?;
         let participant = participant(participants, raw.participant)
-            .map_err(|reason| refused(format!("account {}: {reason}", raw.id)))?;
+            .map_err(|reason| reject(format!("account {}: {reason}", raw.id)))?;
         let id = AccountId(raw.id);
         accounts.push(AccountEntry {
             id,

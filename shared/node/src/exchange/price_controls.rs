@@ -19,8 +19,8 @@ pub(super) fn price_controls(
     let mut all = BTreeMap::new();
     for entry in &file.instrument {
         let raw = entry.get_ref();
-        let refused = |reason| source.error_at(entry, format!("instrument \"{}\": {reason}", raw.symbol));
-        let controls = controls(raw).map_err(refused)?;
+        let reject = |reason| source.error_at(entry, format!("instrument \"{}\": {reason}", raw.symbol));
+        let controls = controls(raw).map_err(reject)?;
         if controls != PriceControls::default() {
             all.insert(InstrumentId(raw.id), controls);
         }

@@ -33,7 +33,7 @@ fn last_node(more: &str) -> String {
 }
 
 /// The error for the default cluster with one text replaced.
-fn refusal(from: &str, to: &str) -> String {
+fn rejection(from: &str, to: &str) -> String {
     let text = default_text();
     assert!(text.contains(from), "the default cluster.toml no longer holds {from:?}");
     parse(&text.replacen(from, to, 1)).expect_err("the configuration should have been refused")
@@ -114,7 +114,7 @@ fn every_error_names_file_line_and_reason() {
         ("[streams] ", "[faults]\ndrop = \"60%\"\n[streams] ", "more than 50%"),
     ];
     for (from, to, expected) in cases {
-        let error = refusal(from, to);
+        let error = rejection(from, to);
         assert!(error.contains("conf/cluster.toml"), "{error}");
         assert!(error.contains(expected), "expected {expected:?} in: {error}");
     }
@@ -140,10 +140,10 @@ fn orders_survive_a_disconnect_unless_cancel_on_disconnect_is_configured() {
     let gone = CancelOnDisconnect { when: CancelWhen::Gone, reserved: 0, after_ms: 1_500 };
     assert_eq!(cancels("cancel_when = \"gone\"\ncancel_after = \"1500ms\""), [never, gone]);
     for wrong in ["cancel_after = \"61s\"", "cancel_after = \"1us\""] {
-        let refused = with(wrong).unwrap_err().to_string();
+        let rejected = with(wrong).unwrap_err().to_string();
         assert!(
-            refused.contains("session \"CLIENT2\": cancel_after must be a number of milliseconds"),
-            "{refused}"
+            rejected.contains("session \"CLIENT2\": cancel_after must be a number of milliseconds"),
+            "{rejected}"
         );
     }
 }
@@ -167,8 +167,8 @@ fn corridors_extensions_and_random_ends_are_off_unless_configured() {
         ("auction_corridor = \"5%\"", "as in extension = \"1min\""),
         ("random_end = \"2h\"", "random_end must be between 1ms and 1h"),
     ] {
-        let refusal = controls(keys).unwrap_err();
-        assert!(refusal.contains("instrument \"NEW\"") && refusal.contains(remedy), "{refusal}");
+        let rejection = controls(keys).unwrap_err();
+        assert!(rejection.contains("instrument \"NEW\"") && rejection.contains(remedy), "{rejection}");
     }
 }
 
@@ -377,10 +377,10 @@ fn every_stream_needs_a_group_of_its_own() {
         [("acks", "239.255.42.4:31004"), ("control", "239.255.42.5:31005"), ("engines", "239.255.42.6:31006")]
     {
         for taken in groups {
-            let error = refusal(group, taken);
+            let error = rejection(group, taken);
             assert!(error.contains(&format!("{taken} carries another stream already")), "{error}");
         }
-        let error = refusal(&format!("{stream} = \"{group}\"\n"), "");
+        let error = rejection(&format!("{stream} = \"{group}\"\n"), "");
         assert!(error.contains(&format!("missing field `{stream}`")), "{error}");
     }
 }
@@ -465,10 +465,10 @@ fn real_time_threads_that_never_sleep_need_cores_of_their_own() {
     assert!(taken.nodes.iter().all(|node| node.thread(0).priority == 10));
     let spins = |more: &str| with(&format!("[threads]\nidle = \"spin\"\n{more}"));
     assert!(spins("").is_ok());
-    let refused = spins("priority = 10").expect_err("no other thread would run");
-    assert!(refused.contains("sequencer-1") && refused.contains("pin = [..]"), "{refused}");
-    let refused = with("[threads]\npriority = 100").expect_err("there is no such priority");
-    assert!(refused.contains("priority must be between 0"), "{refused}");
+    let rejected = spins("priority = 10").expect_err("no other thread would run");
+    assert!(rejected.contains("sequencer-1") && rejected.contains("pin = [..]"), "{rejected}");
+    let rejected = with("[threads]\npriority = 100").expect_err("there is no such priority");
+    assert!(rejected.contains("priority must be between 0"), "{rejected}");
 }
 
 #[test]
@@ -478,19 +478,19 @@ fn a_permission_that_needs_two_operators_is_refused_if_fewer_than_two_have_it() 
     let cluster = with(&operator("anna", &good)).unwrap();
     assert_eq!(cluster.operators.entries[0].key, [10; 32]);
     assert!(cluster.operators.two.is_empty());
-    let refused = |more: &str| with(more).expect_err("it should have been refused");
+    let rejected = |more: &str| with(more).expect_err("it should have been refused");
     let twice = operator("anna", &good) + &operator("anna", &good);
     assert!(
-        refused(&twice).contains("operator \"anna\": another operator has that name"),
+        rejected(&twice).contains("operator \"anna\": another operator has that name"),
         "{}",
-        refused(&twice)
+        rejected(&twice)
     );
     let short = operator("anna", "key = \"0a\"\nmay = [\"market\"]");
-    assert!(refused(&short).contains("64 hexadecimal digits"), "{}", refused(&short));
+    assert!(rejected(&short).contains("64 hexadecimal digits"), "{}", rejected(&short));
     let idle = operator("anna", &good.replace("\"market\", \"nodes\"", ""));
-    assert!(refused(&idle).contains("at least one permission"), "{}", refused(&idle));
+    assert!(rejected(&idle).contains("at least one permission"), "{}", rejected(&idle));
     let alone = format!("{}[operators]\ntwo = [\"nodes\"]", operator("anna", &good));
-    assert!(refused(&alone).contains("\"nodes\" needs two operators"), "{}", refused(&alone));
+    assert!(rejected(&alone).contains("\"nodes\" needs two operators"), "{}", rejected(&alone));
     assert!(with(&(operator("ben", &good) + &alone)).is_ok());
 }
 
@@ -549,11 +549,11 @@ fn a_publisher_needs_multicast_groups_that_carry_no_other_stream() {
         ),
     ] {
         let more = format!("{one}\n{}", publisher("other", 102, more));
-        let refused = with(&more).unwrap_err();
-        assert!(refused.contains(reason) && refused.contains(&last_node(&more)), "{refused}");
+        let rejected = with(&more).unwrap_err();
+        assert!(rejected.contains(reason) && rejected.contains(&last_node(&more)), "{rejected}");
     }
     let gateway =
-        refusal("fix = \"127.0.0.1:9878\"", "fix = \"127.0.0.1:9878\"\nfeed = \"239.255.43.1:32201\"");
+        rejection("fix = \"127.0.0.1:9878\"", "fix = \"127.0.0.1:9878\"\nfeed = \"239.255.43.1:32201\"");
     assert!(gateway.contains("publishers only"), "{gateway}");
 }
 
@@ -647,7 +647,7 @@ fn a_misspelt_word_is_refused_with_the_one_that_was_probably_meant() {
             "session \"MÜLLER\": a CompID must have 1 to 32 printable ASCII characters",
         ),
     ] {
-        let error = refusal(from, to);
+        let error = rejection(from, to);
         assert!(error.contains(hint), "expected {hint:?} in: {error}");
         assert!(error.contains("line "), "{error}");
     }
@@ -687,8 +687,8 @@ fn clients_are_listened_for_in_either_family_and_names_become_addresses() {
     let all = gateway("[::]:9878").unwrap();
     assert_eq!(all.reachable(all.listeners.fix.unwrap()), "127.0.0.1:9878".parse().unwrap());
     for (written, reason) in [("::1:9878", "[::1:9878]:8080"), ("127.0.0.1", "no port")] {
-        let refused = gateway(written).unwrap_err();
-        assert!(refused.contains(reason) && refused.contains("line "), "{refused}");
+        let rejected = gateway(written).unwrap_err();
+        assert!(rejected.contains(reason) && rejected.contains("line "), "{rejected}");
     }
 }
 
@@ -696,14 +696,14 @@ fn clients_are_listened_for_in_either_family_and_names_become_addresses() {
 fn the_clusters_own_addresses_are_ipv4_and_mean_the_same_on_every_host() {
     let sequencer = |address: &str| default_text().replace("127.0.0.1:31011", address);
     assert!(parse(&sequencer("localhost:31011")).is_ok());
-    let refused = parse(&sequencer("[::1]:31011")).unwrap_err();
+    let rejected = parse(&sequencer("[::1]:31011")).unwrap_err();
     assert!(
-        refused.contains("node \"sequencer-1\": address:") && refused.contains("IPv4 multicast"),
-        "{refused}"
+        rejected.contains("node \"sequencer-1\": address:") && rejected.contains("IPv4 multicast"),
+        "{rejected}"
     );
     let elsewhere = sequencer("localhost:31011").replace("127.0.0.1:31014", "10.0.0.4:31014");
-    let refused = parse(&elsewhere).unwrap_err();
-    assert!(refused.contains("other hosts do not reach"), "{refused}");
+    let rejected = parse(&elsewhere).unwrap_err();
+    assert!(rejected.contains("other hosts do not reach"), "{rejected}");
 }
 
 #[test]
@@ -718,7 +718,7 @@ fn a_publisher_may_have_a_wide_feed_and_addresses_for_fix() {
     let settings = cluster.publisher_settings(cluster.node("p").unwrap());
     assert_eq!(settings.feed_format, node::configuration::FeedFormat::Wide);
     assert_eq!((settings.market_fix, settings.market_fix_tls), ("[::]:9880".parse().ok(), None));
-    for (refused, why) in [
+    for (rejected, why) in [
         (publisher("feed_format = \"long\""), "`itch` or `wide`"),
         (publisher("market_fix = \"127.0.0.1:0\""), "need a port each"),
         (publisher("market_fix = \"127.0.0.1:31777\""), "need a port each"),
@@ -726,7 +726,7 @@ fn a_publisher_may_have_a_wide_feed_and_addresses_for_fix() {
         (publisher("market_fix_tls = \"127.0.0.1:9880\""), "needs a section [fix.tls]"),
         (node("reporter", "market_fix = \"127.0.0.1:9880\""), "belong to publishers only"),
     ] {
-        let error = refused.unwrap_err();
+        let error = rejected.unwrap_err();
         assert!(error.contains(why), "{error}");
     }
 }

@@ -97,8 +97,8 @@ fn drop_copies_are_founded_last() {
         ("{ accounts = [70, 70] }", "drop_copy must name participants, accounts or sessions, each once"),
         ("{}", "drop_copy must name participants, accounts or sessions, each once"),
     ] {
-        let refused = with_drop_copy(drop_copy).unwrap_err().to_string();
-        assert!(refused.contains(&format!("session \"B\": {why}")), "{refused}");
+        let rejected = with_drop_copy(drop_copy).unwrap_err().to_string();
+        assert!(rejected.contains(&format!("session \"B\": {why}")), "{rejected}");
     }
 }
 

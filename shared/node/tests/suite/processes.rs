@@ -111,8 +111,8 @@ fn two_loggers_on_different_hosts_must_keep_a_journal_of_events() {
     };
     assert_eq!(without(&[], "").unwrap().event_loggers().count(), 3);
     assert_eq!(without(&["logger-3"], "").unwrap().event_loggers().count(), 2);
-    let refusal = without(&["logger-2", "logger-3"], "").unwrap_err();
-    assert!(refusal.contains("node \"logger-3\": two loggers must keep"), "{refusal}");
+    let rejection = without(&["logger-2", "logger-3"], "").unwrap_err();
+    assert!(rejection.contains("node \"logger-3\": two loggers must keep"), "{rejection}");
     assert!(without(&["gateway-1"], "").unwrap_err().contains("events belongs to loggers only"));
     let together = "\n[[process]]\nname = \"both\"\nnodes = [\"logger-1\", \"logger-2\"]\n";
     let warnings = without(&["logger-3"], together).unwrap().process_warnings().join("\n");

@@ -43,14 +43,15 @@ pub struct ServiceFrontend {
     unanswered: VecDeque<(u64, ConnectionId)>,
     /// The connections with something to send.
     ready: BTreeSet<ConnectionId>,
-    /// The position of each connection that follows.
+    /// The subscription of each connection that follows publications.
     followers: BTreeMap<ConnectionId, Subscriber>,
     publications: Publications,
-    /// The number of this gateway's last command whose answer has committed.
+    /// The number of this gateway's last command whose response has committed.
     answered: u64,
-    /// The command number of the last probe for a follower.
+    /// The command number of the most recent probe; see [`Self::probe`].
     last_probe: u64,
-    /// Something that followers may be waiting for has arrived in this cycle.
+    /// Whether followers must be served in this duty cycle, because a publication, a fetched page or possibly
+    /// a probe's response has arrived.
     has_news: bool,
     restrictions: Restrictions,
     is_open: bool,
@@ -172,7 +173,8 @@ impl ServiceFrontend {
         is_behind
     }
 
-    /// Queues publications if the connection follows, and returns whether more can be queued in the next cycle.
+    /// Queues publications if the connection has a subscription. Returns whether more can be queued in the
+    /// next cycle.
     fn serve_follower(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) -> bool {
         let Some(follower) = self.followers.get_mut(&id) else { return false };
         let Some(connection) = self.connections.get_mut(&id).filter(|it| !it.is_blocked) else {
@@ -192,7 +194,7 @@ impl ServiceFrontend {
                 }
             }
             Err(Obstacle::Missing(number, Missing::Removed)) => {
-                // Another logger may have it when the client asks again.
+                // Do not cache the miss: a retry may reach another logger that still has the publication.
                 self.publications.evict(number);
                 let text =
                     format!("the loggers do not have publication {number} any more: follow from a later one");
@@ -202,11 +204,14 @@ impl ServiceFrontend {
         false
     }
 
-    /// Sends a follower's probe once. If no command may be sent now, a later heartbeat leads here again.
+    /// Sends a no-op command to find out whether a follower is ahead only because this gateway lags. Each
+    /// follower gets at most one probe. If the gateway cannot send commands now, it retries after a later
+    /// heartbeat.
     fn probe(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) {
         let Some(follower) = self.followers.get_mut(&id).filter(|it| it.probe.is_none()) else { return };
         if self.commands.admission.overload().is_none() && !self.restrictions.is_halted && !self.is_stopping {
-            // No session has the id 0, so engines of every release answer this without closing anything.
+            // Closing session 0 is a no-op that engines of every release respond to, because no session has
+            // that id.
             self.commands.send_encoded(now, COMMAND_KIND, Head::new(Kind::Close, 0).as_bytes(), out);
             self.last_probe = self.commands.admission.numbered();
             follower.probe = Some(self.last_probe);

@@ -34,8 +34,9 @@ pub enum Kind {
     Request = 2,
     /// A client closes a session.
     Close = 3,
-    /// A client asks for the publications from `number` on; with 0, for new ones. The optional payload is the
-    /// [`history`](crate::client::Cursor::history) of its cursor, which the gateway checks and then updates in `token`.
+    /// A client subscribes from publication `number`, or to new publications if `number` is 0. The optional
+    /// payload is the [`history`](crate::client::Cursor::history) of the client's cursor. The gateway checks
+    /// that hash against the log, and sends the updated hash in the `token` of its messages.
     Follow = 4,
     /// The session is open.
     Opened = 16,
@@ -49,8 +50,8 @@ pub enum Kind {
     Done = 20,
     /// The gateway did not forward this copy of the message. The client should retry.
     Busy = 21,
-    /// The message cannot be served. The payload says why, and the connection is closed. `number` is 0, unless it
-    /// repeats a follower's position that the log does not have.
+    /// The message cannot be served. The payload says why, and the connection is closed. If the log does not
+    /// contain a follower's position, `number` echoes that position. Otherwise it is 0.
     Error = 22,
     /// A publication, whose sequence number is in `number`.
     Publication = 23,

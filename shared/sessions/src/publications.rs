@@ -19,7 +19,7 @@ const _: () = assert!(PUBLICATIONS_PER_SESSION.is_multiple_of(PAGE));
 /// A publication in a gateway's memory.
 #[derive(Debug)]
 pub(crate) struct Entry {
-    /// The log's chain hash at the command that published it, which identifies the whole history up to there.
+    /// The log's chain hash at the originating command. It identifies the whole log up to that command.
     pub(crate) history: u64,
     pub(crate) body: Box<[u8]>,
 }
@@ -49,9 +49,9 @@ impl Run {
 /// Why a publication is not in memory.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Missing {
-    /// The loggers have not been asked for it, or have not answered yet.
+    /// The publication has not been requested from the loggers, or their response is still outstanding.
     NotFetched,
-    /// The loggers no longer have it.
+    /// The loggers no longer have the publication.
     Removed,
 }
 
@@ -75,7 +75,8 @@ impl Publications {
     }
 
     pub(crate) fn push(&mut self, number: u64, entry: Entry) {
-        // Only an engine that was wrong numbers otherwise.
+        // Publication numbers are consecutive unless an engine has diverged. Lookups rely on that, so discard
+        // the cached entries if the numbering jumps.
         if number != self.next() {
             self.recent.entries.clear();
         }
@@ -99,7 +100,8 @@ impl Publications {
         self.pages.retain(|(first, run)| !(*first..=run.last).contains(&number));
     }
 
-    /// Returns the range to request for this publication, unless it is already requested or too many others are.
+    /// Registers a fetch of the page that contains publication `number`, and returns the range to request.
+    /// Returns `None` if that page is already being fetched, or if too many fetches are in flight.
     pub(crate) fn fetch(&mut self, number: u64) -> Option<ReportRange> {
         let first = (number - 1) / PAGE * PAGE + 1;
         if self.fetching.len() == MAX_PAGES || self.fetching.values().any(|(asked, _)| *asked == first) {

@@ -1,16 +1,19 @@
-//! A gateway's side of one follower.
+//! Tracks one subscription at a gateway, and checks that the follower's position exists in the log.
 //!
-//! A restored cluster reuses the numbers of the publications that it has lost. So a follower also names the history
-//! of its last publication, and gets nothing until the gateway has compared that with the log.
+//! A cluster that is restored from a backup reuses the numbers of the publications that it has lost. A
+//! follower therefore also sends its *history*: the log's chain hash at the last publication that it
+//! received. The gateway sends no publication until it has compared that hash with the log.
 //!
-//! A position beyond the gateway's last publication may only mean that this gateway lags. The gateway then sends a
-//! probe, a command without effect. Its answer follows everything that any gateway had delivered before, so a
-//! position that is still beyond the end is not in the log.
+//! If a follower is ahead of the gateway's last publication, the gateway may simply be lagging. To find out,
+//! the gateway sends a *probe*: a no-op command that acts as a read barrier. The probe's response is ordered
+//! after every publication that any gateway has already delivered. If the follower is still ahead when the
+//! response arrives, its position is not in the log.
 
 use crate::protocol::{Head, Kind};
 use crate::publications::{Missing, Publications};
 
-/// A follower gets this much in one cycle, so that a full socket is noticed in time.
+/// The gateway stops queueing publications for a follower at this many bytes per duty cycle, so that it
+/// notices backpressure from the socket before it queues more.
 const MAX_BURST_BYTES: usize = 256 << 10;
 
 /// Why a follower cannot be sent its next publication.
@@ -28,7 +31,8 @@ pub(crate) enum Obstacle {
 pub(crate) struct Subscriber {
     /// The number of the next publication to send; at least 1.
     pub(crate) next: u64,
-    /// The history of the publication before `next`, or 0 if it is unknown. `None` if the client keeps only numbers.
+    /// The chain hash at the publication before `next`, or 0 if it is unknown. `None` if the client's Follow
+    /// message had no hash, in which case only the publication number is checked.
     history: Option<u64>,
     is_checked: bool,
     /// The command number of the probe, once one has been sent.
@@ -36,7 +40,8 @@ pub(crate) struct Subscriber {
 }
 
 impl Subscriber {
-    /// Takes the number and the payload of a Follow message.
+    /// Starts a subscription from a Follow message. `number` is the first publication wanted, or 0 for new
+    /// publications only. `payload` optionally holds the follower's chain hash.
     pub(crate) fn new(number: u64, payload: &[u8], publications: &Publications) -> Self {
         let next = if number == 0 { publications.next() } else { number };
         let mut history = <[u8; 8]>::try_from(payload).ok().map(u64::from_le_bytes);
@@ -51,7 +56,8 @@ impl Subscriber {
         Head::new(kind, self.next).in_session(0, self.history.unwrap_or(0))
     }
 
-    /// Appends the next publications. `answered` is the number of the gateway's last answered command.
+    /// Appends the next publications to `to`, once the follower's position has been checked. `answered` is
+    /// the number of the gateway's last answered command, which shows whether the probe has completed.
     pub(crate) fn write(
         &mut self,
         publications: &Publications,
@@ -71,7 +77,8 @@ impl Subscriber {
         Ok(())
     }
 
-    /// Compares the follower's position with the log, and fills in a history that the follower does not know yet.
+    /// Checks the follower's position against the log. If the follower does not know its chain hash yet,
+    /// takes the hash from the log.
     fn check(&mut self, publications: &Publications, answered: u64) -> Result<(), Obstacle> {
         if self.next > publications.next() {
             let is_current = self.probe.is_some_and(|probe| probe <= answered);
@@ -81,11 +88,13 @@ impl Subscriber {
         match publications.get(self.next - 1) {
             Ok(previous) if claimed != 0 && claimed != previous.history => return Err(Obstacle::Lost),
             Ok(previous) => self.history = Some(previous.history),
-            // There is nothing to compare, and the next publication will tell the follower its history.
+            // The follower has no hash to check, and will get one with the next publication, so there is no
+            // need to fetch the previous one.
             Err(Missing::NotFetched) if claimed == 0 && self.next < publications.next() => {}
             Err(Missing::NotFetched) => return Err(Obstacle::Missing(self.next - 1, Missing::NotFetched)),
-            // Retention may remove the last publication of a quiet service, whose followers have missed nothing.
-            // A follower still gets an error if its next publication is removed too.
+            // Retention may remove the last publication of a quiet service, whose followers have missed
+            // nothing, so accept the position unchecked. A follower still gets an error if its next
+            // publication has been removed too.
             Err(Missing::Removed) => {}
         }
         Ok(())

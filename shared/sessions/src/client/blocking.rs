@@ -68,16 +68,18 @@ impl Client {
         }
     }
 
-    /// Follows what the service publishes, from this number on. The first publication has the number 1.
+    /// Subscribes to the service's publications, starting at `number`. The first publication is number 1.
     ///
-    /// A number beyond the next publication gives [`Error::HistoryLost`]. To continue an earlier subscription, use
-    /// [`Client::resume`], since a number alone can mean another publication after a restore.
+    /// A number beyond the next publication gives [`Error::HistoryLost`]. To continue an earlier
+    /// subscription, use [`Client::resume`], since a number alone can mean another publication after a
+    /// restore.
     #[must_use]
     pub fn follow_from(&self, number: u64) -> Subscription {
         self.resume(Cursor { next: number, history: 0 })
     }
 
-    /// Continues at a [`Subscription::cursor`]. Gives [`Error::HistoryLost`] if a restore has lost a publication before it.
+    /// Resumes a subscription at a stored [`Subscription::cursor`]. The subscription yields
+    /// [`Error::HistoryLost`] if a restore from a backup has lost a publication before the cursor.
     #[must_use]
     pub fn resume(&self, cursor: Cursor) -> Subscription {
         let follower = Follower::resume(Cursor { next: cursor.next.max(1), ..cursor });
@@ -120,7 +122,7 @@ impl Subscription {
         self.0.core.cursor()
     }
 
-    /// The next publication; `None` if none comes in this time.
+    /// Waits up to `time` for the next publication. Returns `None` on timeout.
     pub fn next_within(&mut self, time: Duration) -> Option<Result<Publication, Error>> {
         let deadline = self.0.clock.now().saturating_add(nanos(time));
         let mut next = self.0.core.poll();

@@ -17,23 +17,26 @@ pub struct Publication {
     pub body: Vec<u8>,
 }
 
-/// A position among the publications. Store both fields, because a restored cluster uses the same numbers again.
+/// A position in the stream of publications. Store both fields, because a cluster that is restored from a
+/// backup reuses publication numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Cursor {
     /// The number of the next publication.
     pub next: u64,
-    /// Identifies the log up to the publication before `next`. It is 0 if unknown, as with gateways of 0.3.0.
+    /// The log's chain hash at the publication before `next`. It is 0 if unknown, for example because
+    /// gateways of release 0.3.0 do not send it.
     pub history: u64,
 }
 
-/// The publications of one client.
+/// Tracks one client's subscription and buffers the publications received. It does no I/O.
 #[derive(Debug, Default)]
 pub struct Follower {
-    /// The position after all received publications. Its number is 0 until a gateway has named it.
+    /// The position after all received publications. When subscribing to new publications only, `end.next` is
+    /// 0 until a gateway reports where the subscription starts.
     end: Cursor,
     /// `None` without a usable connection.
     reader: Option<MessageReader>,
-    /// What has not been polled yet, each with the position before it.
+    /// The publications and errors that the caller has not polled yet, each with the cursor before it.
     received: VecDeque<(Cursor, Result<Publication, Error>)>,
     unsent: Vec<u8>,
     heard_at: Nanos,
@@ -91,7 +94,7 @@ impl ClientCore for Follower {
                 Ok(None) => return,
                 Ok(Some((head, body))) => match head.kind {
                     Kind::Following if self.end.next == 0 || self.end.next == head.number => {
-                        // A gateway of 0.3.0 sends no history, which must not erase a known one.
+                        // Gateways of release 0.3.0 send no chain hash. Keep the known hash in that case.
                         let history = if head.token == 0 { self.end.history } else { head.token };
                         self.end = Cursor { next: head.number, history };
                     }

@@ -39,7 +39,8 @@ pub enum Error {
     /// A gateway cannot serve a subscription.
     #[error("{0}")]
     Refused(String),
-    /// A subscription continues after the publication with this number, but the log has none or a different one.
+    /// The subscription cannot resume after the publication with this number, because the log has no such
+    /// publication, or has a different one under that number.
     #[error(
         "cannot continue after publication {0}: a restore has lost it, or it was never published. Discard what you have derived from the publications, and follow again"
     )]

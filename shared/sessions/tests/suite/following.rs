@@ -13,8 +13,8 @@ const CONNECTION: ConnectionId = ConnectionId(1);
 /// More publications than a gateway keeps in memory.
 const MANY: usize = 4_200;
 
-/// A log, its journal and one gateway. Clusters that begin with the same calls share that part of their history, as
-/// a restored cluster does with the original.
+/// A log, its journal and one gateway. Clusters that begin with the same calls share that part of their
+/// history, as a restored cluster does with the original.
 struct Cluster {
     log: Log,
     publisher: Requester,
@@ -86,7 +86,8 @@ impl Cluster {
         }
     }
 
-    /// Returns all that a new connection receives. The gateway gets the latest events only after the message, so it lags.
+    /// Sends `message` on a new connection, and returns all bytes received. To simulate lag, the gateway gets
+    /// the latest events only after the message.
     fn answer(&mut self, message: &[u8]) -> Vec<u8> {
         for event in [ClientEvent::Connected([127, 0, 0, 1].into()), ClientEvent::Received(message)] {
             self.step(|gateway, out| gateway.handle_client(NOW, CONNECTION, event, out));

@@ -103,8 +103,8 @@ pub(super) struct NewOnboardingLink {
     pub(super) country: Option<Country>,
     /// Used only when a connected account is created.
     pub(super) email: Option<Email>,
-    /// Stripe requires `recipient` for sellers outside the region that the operator's account can transfer
-    /// to. Used only when a connected account is created. Default: `full`.
+    /// Stripe requires `recipient` for sellers outside the region that the operator's account can transfer to. Used only when a
+    /// connected account is created. Default: `full`.
     pub(super) service_agreement: Option<ServiceAgreement>,
     /// Create a new connected account if the present one is not in `country`. Default: false.
     pub(super) replace: Option<bool>,

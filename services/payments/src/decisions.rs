@@ -41,9 +41,11 @@ fn record(
 /// Stores a decision about a dispute.
 pub(crate) fn dispute(
     connection: &mut Connection,
-    (id, decision): (&str, &DisputeDecision),
+    id: &str,
+    decision: &DisputeDecision,
     author: &Author,
-    (clearing, keeps_commission): (&str, bool),
+    clearing: &str,
+    keeps_commission: bool,
     now: Time,
 ) -> anyhow::Result<()> {
     let before =

@@ -194,13 +194,7 @@ fn dispute(DisputeArgs { dispute, order, returned, decision }: DisputeArgs) -> a
     let keeps_commission = Configuration::load(config)?.0.policies()?.keeps_commission();
     let (mut connection, clearing) = open(config)?;
     connection.transaction(|connection| {
-        decisions::dispute(
-            connection,
-            (&dispute, &wanted),
-            &author,
-            (&clearing, keeps_commission),
-            people::now(),
-        )
+        decisions::dispute(connection, &dispute, &wanted, &author, &clearing, keeps_commission, people::now())
     })?;
     print(b"it is stored, and the service moves the money\n")?;
     Ok(ExitCode::SUCCESS)

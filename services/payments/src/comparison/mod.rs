@@ -37,12 +37,19 @@ pub struct Summary {
 /// The sums of the postings so far, by account and currency.
 type Sums = BTreeMap<String, Amount>;
 
+/// The amount that each side has recorded, or `None` where a side has no record.
+#[derive(Clone, Copy)]
+pub(crate) struct Amounts {
+    pub(crate) in_database: Option<Amount>,
+    pub(crate) in_wallet: Option<Amount>,
+}
+
 /// A difference between the database and the wallet.
 pub(crate) fn mismatch(
     reference: &str,
     known: Option<String>,
     currency: Currency,
-    (in_database, in_wallet): (Option<Amount>, Option<Amount>),
+    amounts: Amounts,
     date: jiff::civil::Date,
     explanation: String,
 ) -> Mismatch {
@@ -55,8 +62,8 @@ pub(crate) fn mismatch(
         reference: reference.to_owned(),
         known,
         currency,
-        in_ledger: in_database,
-        in_file: in_wallet,
+        in_ledger: amounts.in_database,
+        in_file: amounts.in_wallet,
         explanation,
     }
 }
@@ -96,7 +103,7 @@ fn compare_page(
             let other = posting.other.as_deref().unwrap_or("several accounts");
             let explanation = format!("{explanation} ({} and {other})", posting.account);
             let known = entries.into_iter().find_map(|entry| entry.checkout);
-            let amounts = (expected, Some(posting.amount));
+            let amounts = Amounts { in_database: expected, in_wallet: Some(posting.amount) };
             found.push(mismatch(id, known, posting.currency, amounts, posting.at.date(), explanation));
         } else {
             mark_compared(connection, id, now)?;
@@ -147,7 +154,7 @@ fn missing_in_wallet(connection: &mut Connection, now: Time) -> Result<Vec<Misma
             "the wallet has confirmed this transfer from {} to {} and does not have it: was its cluster restored?",
             entry.debit, entry.credit
         );
-        let amounts = (Some(entry.amount), None);
+        let amounts = Amounts { in_database: Some(entry.amount), in_wallet: None };
         Ok(mismatch(&id, entry.checkout, entry.currency, amounts, at.date(), explanation))
     };
     rows.iter().map(mismatch_of).collect()
@@ -363,7 +370,7 @@ fn compare_balances(
                 account,
                 None,
                 currency,
-                (Some(sum), Some(balance)),
+                Amounts { in_database: Some(sum), in_wallet: Some(balance) },
                 now.date(),
                 explanation,
             ));

@@ -38,8 +38,10 @@ impl Alert {
     pub(crate) fn raise(
         self,
         connection: &mut Connection,
-        (checkout, cause): (&str, &str),
-        (amount, currency): (Amount, Currency),
+        checkout: &str,
+        cause: &str,
+        amount: Amount,
+        currency: Currency,
         now: Time,
     ) -> Result<(), DatabaseError> {
         let amount = Some(amount.to_text(currency));

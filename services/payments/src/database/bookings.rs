@@ -322,6 +322,7 @@ fn finish_correction(
     let explanation = format!(
         "the wallet rejected the transfer from {from} to {to} for \"{what}\" ({reason}): correct the accounts, then book it by hand"
     );
-    let mismatch = comparison::mismatch(id, None, *currency, (Some(*amount), None), now.date(), explanation);
+    let amounts = comparison::Amounts { in_database: Some(*amount), in_wallet: None };
+    let mismatch = comparison::mismatch(id, None, *currency, amounts, now.date(), explanation);
     statements::store_mismatch(connection, &mismatch, now)
 }

@@ -257,7 +257,7 @@ fn book_unclaimed(
     if unclaimed.is_zero() {
         Alert::Unclaimed.close(connection, id, reason, now)?;
     } else if !change.is_negative() {
-        Alert::Unclaimed.raise(connection, (id, &entry.id), (change, currency), now)?;
+        Alert::Unclaimed.raise(connection, id, &entry.id, change, currency, now)?;
     }
     ledger_entries::book(connection, to_be_sent(entry), now)
 }

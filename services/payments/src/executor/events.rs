@@ -105,8 +105,8 @@ fn receive_page(
             Ok(Handled::InStory(checkout.id))
         }
         None if page.is_own => {
-            if let Some(paid) = page.amount.filter(|_| page.state == SessionState::Paid) {
-                Alert::UnknownCheckout.raise(connection, (id, &page.token), paid, now)?;
+            if let Some((amount, currency)) = page.amount.filter(|_| page.state == SessionState::Paid) {
+                Alert::UnknownCheckout.raise(connection, id, &page.token, amount, currency, now)?;
             }
             Ok(Handled::Later)
         }

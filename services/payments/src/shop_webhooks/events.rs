@@ -74,7 +74,8 @@ pub fn publish_pay_out(
             let (subject, caller) = (story_of::<PayOut>(&after.id), pay_outs::caller(connection, &after.id)?);
             insert(
                 connection,
-                (&subject, caller),
+                &subject,
+                caller,
                 kind,
                 &[&subject, &reversal.name],
                 &responses::PayOut::new(after),
@@ -93,7 +94,7 @@ pub fn publish_pay_out(
         return Ok(());
     }
     let (subject, caller) = (story_of::<PayOut>(&after.id), pay_outs::caller(connection, &after.id)?);
-    insert(connection, (&subject, caller), kind, &[&subject], &responses::PayOut::new(after), now)
+    insert(connection, &subject, caller, kind, &[&subject], &responses::PayOut::new(after), now)
 }
 
 /// Queues an `account.updated` event for the caller that onboarded the connected account's seller.
@@ -110,7 +111,7 @@ pub fn publish_account(
         return Ok(());
     };
     let data = responses::AccountUpdate::new(&account, connected);
-    insert(connection, (&format!("account/{account}"), caller), "account.updated", &[cause], &data, now)
+    insert(connection, &format!("account/{account}"), caller, "account.updated", &[cause], &data, now)
 }
 
 /// Queues an event when a dispute is first matched to its checkout, and on each later status change.
@@ -128,7 +129,7 @@ pub fn publish_dispute(
         return Ok(());
     }
     let kind = format!("dispute.{}", name_of(&DisputeStatus::NAMES, after.status).to_lowercase());
-    insert(connection, (checkout, None), &kind, &[&after.id], &responses::Dispute::new(after), now)
+    insert(connection, checkout, None, &kind, &[&after.id], &responses::Dispute::new(after), now)
 }
 
 fn add(
@@ -141,14 +142,15 @@ fn add(
 ) -> Result<(), DatabaseError> {
     let Some(data) = checkout.orders.iter().find(|candidate| candidate.id == order) else { return Ok(()) };
     let data = responses::PaymentOrder::new(checkout, data);
-    insert(connection, (&checkout.id, None), kind, &[&checkout.id, order, cause], &data, now)
+    insert(connection, &checkout.id, None, kind, &[&checkout.id, order, cause], &data, now)
 }
 
 /// Queues an event, deduplicated by `kind` and `cause`. `subject` is the key of the history that it belongs
 /// to. `caller` is the recipient, and defaults to the checkout's caller.
 fn insert(
     connection: &mut Connection,
-    (subject, caller): (&str, Option<String>),
+    subject: &str,
+    caller: Option<String>,
     kind: &str,
     cause: &[&str],
     data: &impl serde::Serialize,

@@ -25,7 +25,9 @@ fn form(visitor: &Visitor, action: &str, fields: &str, button: &str) -> String {
 
 /// Authorizes a finance form, stores its decision through `work`, and redirects to `next`.
 async fn decide(
-    (pages, visitor, body): (&Pages, &Visitor, &[u8]),
+    pages: &Pages,
+    visitor: &Visitor,
+    body: &[u8],
     next: &str,
     work: impl FnOnce(&mut Connection, &Form, &Author) -> anyhow::Result<()> + Send + 'static,
 ) -> Result<Response, Failure> {
@@ -72,7 +74,7 @@ pub(super) async fn write_off(
     body: Bytes,
 ) -> Result<Response, Failure> {
     let now = pages.0.app.now();
-    decide((&pages, &visitor, &body), "/debts", move |connection, form, author| {
+    decide(&pages, &visitor, &body, "/debts", move |connection, form, author| {
         let wanted = ["currency", "amount"].map(|name| Some(field(form, name)));
         decisions::write_off(connection, field(form, "account"), wanted, author, now).map(drop)
     })
@@ -116,16 +118,12 @@ pub(super) async fn dispute(
 ) -> Result<Response, Failure> {
     let app = &pages.0.app;
     let (clearing, keeps_commission, now) = (app.clearing(), app.policies.keeps_commission(), app.now());
-    decide(
-        (&pages, &visitor, &body),
-        &format!("/disputes/{}", encode(&id)),
-        move |connection, form, author| {
-            let decision = match form.get("order") {
-                Some(order) => DisputeDecision::Order(order.clone()),
-                None => DisputeDecision::Returned(field(form, "returned").to_owned()),
-            };
-            decisions::dispute(connection, (&id, &decision), author, (&clearing, keeps_commission), now)
-        },
-    )
+    decide(&pages, &visitor, &body, &format!("/disputes/{}", encode(&id)), move |connection, form, author| {
+        let decision = match form.get("order") {
+            Some(order) => DisputeDecision::Order(order.clone()),
+            None => DisputeDecision::Returned(field(form, "returned").to_owned()),
+        };
+        decisions::dispute(connection, &id, &decision, author, &clearing, keeps_commission, now)
+    })
     .await
 }

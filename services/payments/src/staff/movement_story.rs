@@ -73,7 +73,7 @@ fn steps(connection: &mut Connection, movement: &Movement) -> Result<Vec<Step>, 
         let (kind, subject) = subject_of(&entry.id);
         id.split('/').next() == Some(subject) && is_of_refund(kind) == (movement.kind == Kind::Refund)
     });
-    let mut steps: Vec<Step> = attempts.iter().map(story::attempt_step).collect();
+    let mut steps: Vec<Step> = attempts.iter().map(|(at, note)| story::attempt_step(*at, note)).collect();
     steps.extend(entries.iter().flat_map(story::entry_steps));
     steps.extend(deliveries.iter().map(story::delivery_step));
     Ok(steps)
@@ -186,7 +186,8 @@ pub(super) async fn show(
 pub(super) async fn decide(
     pages: Pages,
     visitor: Visitor,
-    (kind, id): (Kind, String),
+    kind: Kind,
+    id: String,
     gives_up: bool,
     body: Bytes,
 ) -> Result<Response, Failure> {

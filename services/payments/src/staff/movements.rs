@@ -64,7 +64,7 @@ pub(super) fn router() -> Router<Pages> {
             [("resend", false), ("give-up", true)].into_iter().filter(|_| kind != Kind::Refund)
         {
             let decide = move |State(pages), visitor, Path(id), body| {
-                movement_story::decide(pages, visitor, (kind, id), gives_up, body)
+                movement_story::decide(pages, visitor, kind, id, gives_up, body)
             };
             router = router.route(&format!("{path}/{key}/{action}"), post(decide));
         }

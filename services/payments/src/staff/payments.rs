@@ -158,7 +158,7 @@ pub(super) fn search_form(query: &Form, label: &str, states: &[(&str, &str)]) ->
 }
 
 /// A link to `path` with the same query, and with another value for one field.
-pub(super) fn query_link(path: &str, query: &Form, (changed, value): (&str, &str), name: &str) -> String {
+pub(super) fn query_link(path: &str, query: &Form, changed: &str, value: &str, name: &str) -> String {
     let mut link = form_urlencoded::Serializer::new(String::new());
     let kept = query
         .iter()
@@ -177,12 +177,12 @@ pub(super) fn list_links(
     count: usize,
 ) -> String {
     let page = skip / PAGE;
-    let link = |page: u32, name: &str| query_link(path, query, ("page", &page.to_string()), name);
+    let link = |page: u32, name: &str| query_link(path, query, "page", &page.to_string(), name);
     let newer = if page > 0 { link(page - 1, "Newer") } else { String::new() };
     let older = if count == PAGE as usize { link(page + 1, "Older") } else { String::new() };
     let mut html = format!("<p>{newer} {older}</p>");
     if visitor.require(super::Role::Finance, file).is_ok() {
-        html += &format!("<p>{}</p>", query_link(file, query, ("page", ""), "Download as CSV"));
+        html += &format!("<p>{}</p>", query_link(file, query, "page", "", "Download as CSV"));
     }
     html
 }

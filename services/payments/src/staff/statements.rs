@@ -132,14 +132,14 @@ pub(super) async fn show(
     };
     let mut links = Vec::new();
     if !field(&query, "after").is_empty() {
-        links.push(query_link("/statement", &query, ("after", ""), "First page"));
+        links.push(query_link("/statement", &query, "after", "", "First page"));
     }
     links.extend(
-        page.next.map(|next| query_link("/statement", &query, ("after", &next.0.to_string()), "Later")),
+        page.next.map(|next| query_link("/statement", &query, "after", &next.0.to_string(), "Later")),
     );
     html += &format!("<p>{}</p>", links.join(" "));
     if visitor.may(Role::Finance) {
-        html += &format!("<p>{}</p>", query_link("/statement.csv", &query, ("after", ""), "Download as CSV"));
+        html += &format!("<p>{}</p>", query_link("/statement.csv", &query, "after", "", "Download as CSV"));
     }
     respond(&query, &html)
 }

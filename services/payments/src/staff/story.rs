@@ -96,7 +96,7 @@ fn steps(story: &Story) -> Vec<Step> {
         Tone::Plain,
         String::new(),
     ));
-    steps.extend(story.attempts.iter().map(attempt_step));
+    steps.extend(story.attempts.iter().map(|(at, note)| attempt_step(*at, note)));
     for charge in &story.charges {
         let (sentence, tone) = if charge.is_accepted {
             (format!("The buyer's bank accepted the payment ({}).", charge.method), Tone::Good)
@@ -117,10 +117,10 @@ fn steps(story: &Story) -> Vec<Step> {
     steps
 }
 
-pub(super) fn attempt_step((at, note): &(Time, Note)) -> Step {
+pub(super) fn attempt_step(at: Time, note: &Note) -> Step {
     let (sentence, tone) = words::note(note);
     let is_of_provider = matches!(note.fact, Fact::Replied | Fact::Webhook);
-    (*at, sentence, tone, if is_of_provider { note.text.clone() } else { String::new() })
+    (at, sentence, tone, if is_of_provider { note.text.clone() } else { String::new() })
 }
 
 pub(super) fn entry_steps(entry: &LedgerEntry) -> Vec<Step> {

@@ -154,12 +154,16 @@ pub fn steps(
     let settled = changes.settled.iter().map(|entry| [&entry.id]);
 
     split("statements", changes.statements.iter().map(|summary| statement_row(summary, number)), add)?;
-    split("lines", changes.lines.iter().map(line_row), add)?;
+    split("lines", changes.lines.iter().map(|(id, record)| line_row(id, record)), add)?;
     split("finished_lines", changes.finished_lines.iter().map(|key| [key.to_string()]), add)?;
     split("open_lines", changes.open_lines.iter().map(open_lines::to_row), add)?;
     split("settled", settled, add)?;
     split("pay_outs", changes.pay_outs.iter().map(pay_out_row), add)?;
-    split("resolutions", changes.resolutions.iter().map(resolution_row), add)?;
+    split(
+        "resolutions",
+        changes.resolutions.iter().map(|(id, resolution)| resolution_row(id, resolution)),
+        add,
+    )?;
     split("mismatches", mismatches.iter().map(|(id, mismatch)| mismatch_row(id, mismatch)), add)?;
     split("postings", outcome.postings.iter().map(posting_row), add)?;
     split(ASK, asked.filter_map(|mismatch| mismatch.known.as_deref()), add)
@@ -209,7 +213,7 @@ fn statement_row(summary: &Summary, number: i64) -> impl Serialize {
     )
 }
 
-fn line_row((id, record): &(LineId, LineRecord)) -> impl Serialize {
+fn line_row(id: &LineId, record: &LineRecord) -> impl Serialize {
     let revisable = record.revisable.as_ref();
     (
         id.to_string(),
@@ -240,7 +244,7 @@ fn pay_out_row(pay_out: &PayOut) -> impl Serialize {
     )
 }
 
-fn resolution_row((id, resolution): &(String, Resolution)) -> impl Serialize {
+fn resolution_row(id: &str, resolution: &Resolution) -> impl Serialize {
     match resolution {
         Resolution::Explained => (id, 1, "a later reconciliation explained it"),
         Resolution::Superseded => (id, 0, "a later reconciliation replaced it by another mismatch"),

@@ -349,7 +349,8 @@ impl<'a> Counter<'a, '_> {
         self.counted.outcome.postings.push(Posting::new(
             id,
             [payer, account],
-            (fees, summary.currency),
+            fees,
+            summary.currency,
             reason,
         ));
     }

@@ -133,7 +133,8 @@ impl<'a> Matcher<'a, '_> {
             self.outcome.postings.push(Posting::new(
                 uuid_of(&["withdrawn line", &key.to_string(), correction]),
                 [&self.settings.bank, &self.settings.clearing],
-                (line.gross(), origin.currency),
+                line.gross(),
+                origin.currency,
                 format!("the bank has withdrawn a line of {} {}", origin.account, origin.name),
             ));
         }
@@ -339,10 +340,10 @@ impl<'a> Matcher<'a, '_> {
         let Settings { clearing, conversions: account, .. } = self.settings;
         for ((title, from, to), conversion) in conversions {
             let reason = format!("conversion from {from} to {to} in {title}");
-            for money in [(conversion.from, from), (-conversion.to, to)] {
-                let id = uuid_of(&["conversion", &conversion.lines.to_string(), money.1.code()]);
-                let posting = Posting::new(id, [clearing, account], money, reason.clone());
-                self.outcome.postings.extend((!money.0.is_zero()).then_some(posting));
+            for (amount, currency) in [(conversion.from, from), (-conversion.to, to)] {
+                let id = uuid_of(&["conversion", &conversion.lines.to_string(), currency.code()]);
+                let posting = Posting::new(id, [clearing, account], amount, currency, reason.clone());
+                self.outcome.postings.extend((!amount.is_zero()).then_some(posting));
             }
         }
     }

@@ -104,7 +104,8 @@ impl Posting {
     fn new(
         transaction_id: String,
         [to, from]: [&str; 2],
-        (amount, currency): (Amount, Currency),
+        amount: Amount,
+        currency: Currency,
         reason: String,
     ) -> Self {
         Self { transaction_id, legs: [(to.to_owned(), amount), (from.to_owned(), -amount)], currency, reason }

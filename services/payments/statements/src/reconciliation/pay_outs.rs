@@ -92,7 +92,7 @@ impl PayOut {
             cause.extend([&*line, &withdrawals]);
         }
         let reason = format!("pay-out {} arrived", self.id);
-        Posting::new(uuid_of(&cause), [&settings.clearing, &settings.bank], (amount, self.currency), reason)
+        Posting::new(uuid_of(&cause), [&settings.clearing, &settings.bank], amount, self.currency, reason)
     }
 }
 
@@ -167,7 +167,8 @@ impl PayOuts {
             postings.push(Posting::new(
                 id,
                 [&settings.bank, &settings.clearing],
-                (amount, pay_out.currency),
+                amount,
+                pay_out.currency,
                 reason,
             ));
         }

@@ -177,8 +177,10 @@ pub(super) fn statement(account: String, currency: Currency, lines: Vec<Line>) -
 /// If Stripe converted the payment, returns the amount in the customer's currency with the same sign as
 /// `gross`.
 pub(super) fn original(
-    (amount, currency): (Amount, Currency),
-    (gross, settled_in): (Amount, Currency),
+    amount: Amount,
+    currency: Currency,
+    gross: Amount,
+    settled_in: Currency,
 ) -> Option<(Amount, Currency)> {
     let amount = if gross.is_negative() { -amount.abs() } else { amount.abs() };
     (currency != settled_in).then_some((amount, currency))
@@ -201,7 +203,7 @@ fn line(
     if !row.text(columns.customer_currency).is_empty() && !row.text(columns.customer_amount).is_empty() {
         let paid_in = row.currency(columns.customer_currency)?;
         let paid = row.amount(columns.customer_amount, paid_in, conventions)?;
-        converted = original((paid, paid_in), (gross, currency));
+        converted = original(paid, paid_in, gross, currency);
     }
     let mut pay_out = None;
     // A pay-out's own row also carries the pay-out id, but must not count towards its itemized total.

@@ -133,7 +133,9 @@ fn line(item: &Value) -> Result<(i64, Currency, Line), &'static str> {
         kind: kind(category, &description),
         net,
         fee,
-        original: money(source, "amount").ok().and_then(|paid| original(paid, (gross, currency))),
+        original: money(source, "amount")
+            .ok()
+            .and_then(|(paid, paid_in)| original(paid, paid_in, gross, currency)),
         id: Some(item["id"].as_str().ok_or("id")?.to_owned()),
         references: references.finish(),
         description,

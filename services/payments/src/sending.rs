@@ -66,7 +66,7 @@ impl Sending {
     }
 
     /// Records that the provider rejected the latest request, which therefore had no effect.
-    pub(crate) fn refused(&mut self) {
+    pub(crate) fn rejected(&mut self) {
         self.open_requests = self.open_requests.saturating_sub(1);
     }
 
@@ -74,7 +74,7 @@ impl Sending {
     /// error proves that nothing was executed.
     pub(crate) fn spend_key(&mut self, had_no_effect: bool) {
         if !std::mem::replace(&mut self.is_key_spent, true) && had_no_effect {
-            self.refused();
+            self.rejected();
         }
     }
 }

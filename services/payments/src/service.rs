@@ -93,7 +93,7 @@ pub fn run(
         tokio::spawn(reconciler::run(Arc::clone(&app), settings.database.clone(), reconciliation_time));
         tokio::spawn(delivery::run(Arc::clone(&app), webhooks));
         tracing::info!(address = %settings.listen, provider = %settings.provider.name, "payments are taken");
-        tokio::spawn(forget_answers(Arc::clone(&app)));
+        tokio::spawn(evict_responses(Arc::clone(&app)));
         if let Some(days) = settings.erase_after_days {
             tokio::spawn(erase_personal_data(Arc::clone(&app), DAY * days.get()));
         }
@@ -198,14 +198,14 @@ async fn compare_daily(app: Arc<App>, wallet: HttpWallet, time: jiff::civil::Tim
     }
 }
 
-async fn forget_answers(app: Arc<App>) {
+async fn evict_responses(app: Arc<App>) {
     loop {
         let now = app.now();
-        let forget = move |connection: &mut crate::database::Connection| {
-            events::forget(connection, now, KEEP_EVENTS)?;
-            crate::database::stories::forget_answers(connection, now, KEEP_ANSWERS)
+        let evict = move |connection: &mut crate::database::Connection| {
+            events::evict(connection, now, KEEP_EVENTS)?;
+            crate::database::stories::evict_responses(connection, now, KEEP_ANSWERS)
         };
-        if let Err(error) = app.database.run::<_, DatabaseError>(forget).await {
+        if let Err(error) = app.database.run::<_, DatabaseError>(evict).await {
             tracing::warn!("old idempotency keys are kept for now: {error}");
         }
         tokio::time::sleep(CLEANING_INTERVAL).await;

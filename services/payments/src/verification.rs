@@ -98,7 +98,7 @@ impl Limits {
 
     /// Returns the reason for rejection if `more`, added to `received`, would exceed the account's limit.
     #[must_use]
-    pub fn refusal(
+    pub fn rejection(
         &self,
         check: Option<&Check>,
         received: Amount,
@@ -122,7 +122,7 @@ impl Limits {
 
     /// Why an account cannot be paid out.
     #[must_use]
-    pub fn pay_out_refusal(check: Option<&Check>) -> Option<String> {
+    pub fn pay_out_rejection(check: Option<&Check>) -> Option<String> {
         let level = check.map_or(Level::Unverified, |check| check.level);
         let because = check.map_or(String::new(), |check| format!(" ({})", check.reason));
         (level != Level::Full)

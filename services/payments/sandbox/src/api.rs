@@ -29,11 +29,11 @@ impl RateLimit {
     fn admits(&mut self, now: Time) -> bool {
         let elapsed = (now.0 - self.at.0).clamp(0, 1000);
         (self.used, self.at) = ((self.used - elapsed * self.per_second).max(0), now);
-        let has_room = self.used + 1000 <= self.per_second * 1000;
-        if has_room {
+        let has_capacity = self.used + 1000 <= self.per_second * 1000;
+        if has_capacity {
             self.used += 1000;
         }
-        has_room || self.per_second == 0
+        has_capacity || self.per_second == 0
     }
 }
 

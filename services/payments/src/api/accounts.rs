@@ -70,7 +70,7 @@ async fn needs_account(
                     let detail = format!(
                         "the connected account {token} is in {present}, which cannot be changed: send \"replace\": true for a new one. Money in the present one stays there"
                     );
-                    return Err(Problem::refused("wrongCountry", "country", detail));
+                    return Err(Problem::rejected("wrongCountry", "country", detail));
                 }
                 None => return Ok(false),
             }

@@ -105,7 +105,7 @@ fn create_checkout(
             let detail = format!(
                 "checkout {id} exists with other fields, or of another caller: give each checkout its own id"
             );
-            Problem::refused("checkoutExists", "checkout_id", detail)
+            Problem::rejected("checkoutExists", "checkout_id", detail)
         })?;
         return Ok((200, json(responses::Checkout::new(&same, &app.links)).to_string()));
     }
@@ -117,7 +117,7 @@ fn create_checkout(
     {
         let least = format!("{} {}", least.to_text(checkout.currency), checkout.currency);
         let detail = format!("the orders must add up to {least} or more: the provider charges no less");
-        return Err(Problem::refused("amountTooSmall", "amount", detail));
+        return Err(Problem::rejected("amountTooSmall", "amount", detail));
     }
     let details = checkouts::Details {
         buyer_info: payment.buyer_info,
@@ -129,12 +129,12 @@ fn create_checkout(
     };
     if !checkouts::create(connection, &checkout, &details)? {
         let detail = "a payment order with one of these ids exists already: give each order its own";
-        return Err(Problem::refused("orderExists", "payment_order_id", detail));
+        return Err(Problem::rejected("orderExists", "payment_order_id", detail));
     }
     events::assign(connection, &checkout.id, &caller.name)?;
     replay_pages(connection, &*app.provider, &checkout.id, &app.clearing(), now)?;
-    let present = checkouts::load(connection, &checkout.id)?.unwrap_or(checkout);
-    Ok((201, json(responses::Checkout::new(&present, &app.links)).to_string()))
+    let stored = checkouts::load(connection, &checkout.id)?.unwrap_or(checkout);
+    Ok((201, json(responses::Checkout::new(&stored, &app.links)).to_string()))
 }
 
 /// Rejects a checkout that would take a seller over its verification limit.
@@ -147,8 +147,8 @@ fn check_limits(connection: &mut Connection, app: &App, checkout: &Checkout) -> 
     let sellers: Vec<_> = checkout.orders.iter().map(|order| (order.seller.as_str(), order.amount)).collect();
     let (currency, now) = (checkout.currency, checkout.created_at);
     // The loop terminates because each iteration cancels one checkout.
-    'check: while let Some((account, refusal)) =
-        account_checks::refusal(connection, limits, &sellers, currency)?
+    'check: while let Some((account, rejection)) =
+        account_checks::rejection(connection, limits, &sellers, currency)?
     {
         for id in checkouts::unpaid(connection, &account, currency.code(), now.before(ABANDONED_AFTER))? {
             let Some(abandoned) = checkouts::load(connection, &id)?.filter(|old| !old.has_payment()) else {
@@ -159,10 +159,10 @@ fn check_limits(connection: &mut Connection, app: &App, checkout: &Checkout) -> 
             fail(connection, app, &abandoned, failure, now)?;
             continue 'check;
         }
-        return Err(Problem::refused(
+        return Err(Problem::rejected(
             "notVerified",
             "seller_account",
-            format!("the account {account} {refusal}"),
+            format!("the account {account} {rejection}"),
         ));
     }
     Ok(())
@@ -178,7 +178,7 @@ fn fail(
     let (mut checkout, text) = (before.clone(), format!("the checkout is cancelled: {}", failure.reason));
     checkout
         .cancel(failure, now)
-        .map_err(|error| Problem::refused("alreadyPaid", "checkout_id", error.to_string()))?;
+        .map_err(|error| Problem::rejected("alreadyPaid", "checkout_id", error.to_string()))?;
     if checkout != *before {
         checkouts::store(connection, before, &checkout, &app.clearing(), now)?;
         events::publish(connection, before, &checkout, now)?;

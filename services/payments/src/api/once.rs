@@ -3,7 +3,7 @@
 
 use super::in_progress::InProgress;
 use super::problem::Problem;
-use super::requests::refuse_card_numbers;
+use super::requests::reject_card_numbers;
 use crate::database::stories::{self, KnownAnswer};
 use crate::database::{Connection, Database};
 use crate::ids::uuid_of;
@@ -40,7 +40,7 @@ impl Request {
         at: Time,
     ) -> Result<Self, Problem> {
         let key = headers.get(HEADER).map(|value| RULES.read(value.as_bytes())).transpose()?;
-        refuse_card_numbers(key.as_deref().unwrap_or_default())?;
+        reject_card_numbers(key.as_deref().unwrap_or_default())?;
         let key = key.map(|key| if address == FIRST_ADDRESS { key } else { format!("{address} {key}") });
         let value: Value = serde_json::from_slice(body).unwrap_or_default();
         // Hash the reserialized JSON, so that field order and whitespace do not matter.

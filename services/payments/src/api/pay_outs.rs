@@ -12,7 +12,7 @@ use super::{Api, Caller};
 use crate::database::stories::{self, Fact};
 use crate::database::{Connection, checkouts, connected_accounts, disputes, pay_outs};
 use crate::executor::flows::story_of;
-use crate::executor::pay_outs::account_refusal;
+use crate::executor::pay_outs::account_rejection;
 use crate::pay_out::{CONNECTED_ACCOUNT, PayOut, ReversalError};
 use axum::Router;
 use axum::body::Bytes;
@@ -44,7 +44,7 @@ fn destination_of(
         let detail = format!(
             "the account {account} has no connected account: POST /v1/accounts/{account}/onboarding makes one"
         );
-        return own.ok_or_else(|| Problem::refused("notConnected", "account", detail));
+        return own.ok_or_else(|| Problem::rejected("notConnected", "account", detail));
     };
     let is_other = match own {
         Some(own) => named.starts_with(CONNECTED_ACCOUNT) && named != own,
@@ -52,7 +52,7 @@ fn destination_of(
     };
     if is_other {
         let detail = format!("{named} is not the connected account of {account}: leave destination out");
-        return Err(Problem::refused("wrongDestination", DESTINATION, detail));
+        return Err(Problem::rejected("wrongDestination", DESTINATION, detail));
     }
     Ok(named)
 }
@@ -70,8 +70,8 @@ async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Resu
     let work = move |connection: &mut Connection| {
         let created_at = pay_outs::queue_time(connection, &account, now)?;
         if pay_outs::load(connection, &id)?.is_none() {
-            if let Some(refusal) = account_refusal(connection, &account, is_verified)? {
-                return Err(Problem::refused("notPayable", "account", refusal));
+            if let Some(rejection) = account_rejection(connection, &account, is_verified)? {
+                return Err(Problem::rejected("notPayable", "account", rejection));
             }
             let destination = destination_of(connection, &account, named.clone())?;
             let wanted = PayOut::new(id.clone(), account.clone(), amount, currency, destination, created_at);
@@ -90,7 +90,7 @@ async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Resu
         let known = find(connection, &caller, &id)?.filter(is_same).ok_or_else(|| {
             let detail =
                 format!("pay-out {id} exists with other fields, or of another caller: give each its own id");
-            Problem::refused("payOutExists", "pay_out_id", detail)
+            Problem::rejected("payOutExists", "pay_out_id", detail)
         })?;
         pay_outs::assign(connection, &id, &caller.name)?;
         Ok((200, json(responses::PayOut::new(&known)).to_string()))
@@ -142,7 +142,7 @@ async fn reverse(
                 ReversalError::TooMuch => ("reversalTooLarge", "amount"),
                 ReversalError::NameUsed => ("reversalExists", "reversal_id"),
             };
-            Problem::refused(code, field, error.to_string())
+            Problem::rejected(code, field, error.to_string())
         })?;
         let is_new = pay_out != before;
         if is_new {

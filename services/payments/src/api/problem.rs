@@ -24,7 +24,7 @@ impl Problem {
     }
 
     /// A 422 error: a business rule rejects the value of `field`.
-    pub(crate) fn refused(code: &'static str, field: &str, detail: impl Into<String>) -> Self {
+    pub(crate) fn rejected(code: &'static str, field: &str, detail: impl Into<String>) -> Self {
         Self { field: Some(field.to_owned()), ..Self::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail) }
     }
 

@@ -38,16 +38,16 @@ async fn create(
         let is_new = before.refunds.iter().all(|refund| refund.name != id);
         if is_new && disputes::is_disputed(connection, &before.id)? {
             let detail = "the buyer's bank has taken the money back: a refund would return it twice";
-            return Err(Problem::refused("disputed", "payment_order_id", detail));
+            return Err(Problem::rejected("disputed", "payment_order_id", detail));
         }
         // Reject an empty amount instead of treating it as absent, so that a blank form field cannot trigger
         // a full refund.
         let amount = amount.map(|amount| payable(&amount.0, currency)).transpose()?;
         let refund =
             checkout.request_refund(&id, &order, amount, now).cloned().map_err(|error| match error {
-                RefundError::NotPaid => Problem::refused("notPaid", "payment_order_id", error.to_string()),
-                RefundError::NameUsed => Problem::refused("refundExists", "refund_id", error.to_string()),
-                RefundError::TooMuch { left } => Problem::refused(
+                RefundError::NotPaid => Problem::rejected("notPaid", "payment_order_id", error.to_string()),
+                RefundError::NameUsed => Problem::rejected("refundExists", "refund_id", error.to_string()),
+                RefundError::TooMuch { left } => Problem::rejected(
                     "refundTooLarge",
                     "amount",
                     format!("{error}: {} {currency}", left.to_text(currency)),

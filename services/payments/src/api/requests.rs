@@ -166,7 +166,7 @@ pub(super) fn filled(text: Option<String>) -> Option<String> {
 }
 
 /// Rejects a string that contains a card number. The string must not be logged.
-pub(crate) fn refuse_card_numbers(text: &str) -> Result<(), Problem> {
+pub(crate) fn reject_card_numbers(text: &str) -> Result<(), Problem> {
     if !contains_card_number(text) {
         return Ok(());
     }
@@ -175,14 +175,14 @@ pub(crate) fn refuse_card_numbers(text: &str) -> Result<(), Problem> {
 }
 
 /// Scans every decoded key, string and number, because JSON escapes can hide a card number in the raw body.
-fn refuse_hidden_card_numbers(value: &Value) -> Result<(), Problem> {
+fn reject_hidden_card_numbers(value: &Value) -> Result<(), Problem> {
     match value {
-        Value::String(text) => refuse_card_numbers(text),
-        Value::Number(number) => refuse_card_numbers(&number.to_string()),
-        Value::Array(items) => items.iter().try_for_each(refuse_hidden_card_numbers),
+        Value::String(text) => reject_card_numbers(text),
+        Value::Number(number) => reject_card_numbers(&number.to_string()),
+        Value::Array(items) => items.iter().try_for_each(reject_hidden_card_numbers),
         Value::Object(fields) => fields.iter().try_for_each(|(name, value)| {
-            refuse_card_numbers(name)?;
-            refuse_hidden_card_numbers(value)
+            reject_card_numbers(name)?;
+            reject_hidden_card_numbers(value)
         }),
         Value::Null | Value::Bool(_) => Ok(()),
     }
@@ -190,7 +190,7 @@ fn refuse_hidden_card_numbers(value: &Value) -> Result<(), Problem> {
 
 /// Parses JSON, rejecting it if it contains a card number.
 fn read_json(body: &[u8]) -> Result<Value, Problem> {
-    refuse_card_numbers(&String::from_utf8_lossy(body))?;
+    reject_card_numbers(&String::from_utf8_lossy(body))?;
     let value: Value = serde_json::from_slice(body).map_err(|error| {
         Problem::new(
             StatusCode::BAD_REQUEST,
@@ -198,7 +198,7 @@ fn read_json(body: &[u8]) -> Result<Value, Problem> {
             format!("the body must be a JSON object: {error}"),
         )
     })?;
-    refuse_hidden_card_numbers(&value)?;
+    reject_hidden_card_numbers(&value)?;
     Ok(value)
 }
 
@@ -216,8 +216,8 @@ pub(super) fn check_amount(
     currency: Currency,
 ) -> Result<(), Problem> {
     provider
-        .refusal(amount, currency)
-        .map_or(Ok(()), |refusal| Err(Problem::field("amount", format!("is not possible: {refusal}"))))
+        .rejection(amount, currency)
+        .map_or(Ok(()), |rejection| Err(Problem::field("amount", format!("is not possible: {rejection}"))))
 }
 
 /// Validates the seller account in the field `name`. The service's own accounts are rejected.
@@ -225,7 +225,7 @@ pub(super) fn seller(name: &str, account: String) -> Result<String, Problem> {
     values::check_account(&account).map_err(|problem| Problem::field(name, problem))?;
     if is_own_account(&account) {
         let detail = format!("{account} is an account of the payment service: name a seller's account");
-        return Err(Problem::refused("reservedAccount", name, detail));
+        return Err(Problem::rejected("reservedAccount", name, detail));
     }
     Ok(account)
 }

@@ -71,7 +71,7 @@ pub fn received(
 ///
 /// # Errors
 /// A database operation failed.
-pub fn refusal(
+pub fn rejection(
     connection: &mut Connection,
     limits: &Limits,
     sellers: &[(&str, Amount)],
@@ -88,8 +88,8 @@ pub fn refusal(
         connection.lock(&format!("limit\n{account}"))?;
         let more = sellers.iter().filter(|(seller, _)| *seller == account).map(|(_, amount)| *amount).sum();
         let received = received(connection, account, currency)?;
-        if let Some(refusal) = limits.refusal(check.as_ref(), received, more, currency) {
-            return Ok(Some((account.to_owned(), refusal)));
+        if let Some(rejection) = limits.rejection(check.as_ref(), received, more, currency) {
+            return Ok(Some((account.to_owned(), rejection)));
         }
     }
     Ok(None)

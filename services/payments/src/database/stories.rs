@@ -232,6 +232,6 @@ pub fn keep_answer(
 ///
 /// # Errors
 /// A database operation failed.
-pub fn forget_answers(connection: &mut Connection, now: Time, age: Duration) -> Result<u64, DatabaseError> {
+pub fn evict_responses(connection: &mut Connection, now: Time, age: Duration) -> Result<u64, DatabaseError> {
     connection.execute("DELETE FROM idempotency_key WHERE created_at < $1", &[Value::from(now.before(age))])
 }

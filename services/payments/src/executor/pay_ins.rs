@@ -134,12 +134,12 @@ fn describe(action: &Action) -> Note {
 }
 
 /// Converts the wallet's response into an input and a note for the payment's history.
-fn answer_of(answer: WalletAnswer, done: Input, refused: impl FnOnce(String) -> Input) -> (Input, Note) {
+fn answer_of(answer: WalletAnswer, done: Input, rejected: impl FnOnce(String) -> Input) -> (Input, Note) {
     match answer {
         WalletAnswer::Done => (done, Fact::Done.note("the wallet has done it")),
         WalletAnswer::Refused(reason) => {
             let note = Fact::Rejected.note(format!("the wallet refuses: {reason}"));
-            (refused(reason), note)
+            (rejected(reason), note)
         }
         WalletAnswer::Unanswered { reason, wait } => {
             let note = unanswered(&reason);

@@ -90,9 +90,9 @@ impl Flow for PayOut {
             Action::Release => end_hold(self, app, HoldState::Released).await,
             Action::Return { transaction_id } => credit(self, app, transaction_id, self.amount)
                 .await
-                .map(|refusal| refusal.map_or(Input::Returned, Input::WalletRefused)),
+                .map(|rejection| rejection.map_or(Input::Returned, Input::WalletRefused)),
             Action::CreditReversal { name, amount, transaction_id } => {
-                credit(self, app, transaction_id, *amount).await.map(|refusal| match refusal {
+                credit(self, app, transaction_id, *amount).await.map(|rejection| match rejection {
                     None => Input::ReversalCredited(name.clone()),
                     Some(reason) => Input::ReversalCreditRefused(name.clone(), reason),
                 })
@@ -177,7 +177,7 @@ async fn hold(pay_out: &PayOut, app: &App) -> Result<Input, NoAnswer> {
     }
     // Skip the policy checks if the provider has already accepted the pay-out.
     if pay_out.provider <= ProviderState::Refused
-        && let Some(answer) = refusal(pay_out, app).await?
+        && let Some(answer) = rejection(pay_out, app).await?
     {
         return Ok(answer);
     }
@@ -201,7 +201,7 @@ async fn hold(pay_out: &PayOut, app: &App) -> Result<Input, NoAnswer> {
 
 /// Checks the pay-out policy. Returns `NotHeld` to reject the pay-out, `None` to allow it, or an error to
 /// retry later.
-async fn refusal(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer> {
+async fn rejection(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer> {
     if pay_out.provider == ProviderState::Refused {
         let reason = pay_out.reason.clone().unwrap_or_default();
         return Ok(Some(Input::NotHeld(reason)));
@@ -217,8 +217,8 @@ async fn refusal(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer>
     let since = now.before(after);
     let rules = move |connection: &mut Connection| {
         let PayOut { account, currency, .. } = &wanted;
-        if let Some(refusal) = account_refusal(connection, account, is_verified)? {
-            return Ok(Err(Some(refusal)));
+        if let Some(rejection) = account_rejection(connection, account, is_verified)? {
+            return Ok(Err(Some(rejection)));
         }
         if pay_outs::must_wait(connection, &wanted)? {
             return Ok(Err(None));
@@ -229,7 +229,7 @@ async fn refusal(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer>
     let answer = answer.map_err(|error: DatabaseError| NoAnswer { reason: error.to_string(), wait: None })?;
     let (recent, last) = match answer {
         Ok(recent) => recent,
-        Err(Some(refusal)) => return Ok(Some(Input::NotHeld(refusal))),
+        Err(Some(rejection)) => return Ok(Some(Input::NotHeld(rejection))),
         Err(None) => {
             let reason = "an earlier pay-out of the account comes first".to_owned();
             return Err(NoAnswer { reason, wait: None });
@@ -255,7 +255,7 @@ async fn refusal(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer>
 }
 
 /// The reason why `account` is not eligible for pay-outs, if any.
-pub(crate) fn account_refusal(
+pub(crate) fn account_rejection(
     connection: &mut Connection,
     account: &str,
     is_verified: bool,
@@ -265,8 +265,8 @@ pub(crate) fn account_refusal(
     }
     if is_verified {
         let check = account_checks::load(connection, account)?;
-        if let Some(refusal) = Limits::pay_out_refusal(check.as_ref()) {
-            return Ok(Some(format!("the account {refusal}")));
+        if let Some(rejection) = Limits::pay_out_rejection(check.as_ref()) {
+            return Ok(Some(format!("the account {rejection}")));
         }
     }
     let debts = debtors::of_account(connection, account)?;

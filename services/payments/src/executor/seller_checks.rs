@@ -61,7 +61,7 @@ pub(super) async fn obstacle(app: &App, checkout: &Checkout, number: u32) -> Opt
                 app.checked_sellers.at(now).1.insert(key);
                 app.wallet.end_hold(&transfer.transaction_id, HoldState::Released).await;
             }
-            WalletAnswer::Refused(reason) => return Some(refusal(&transfer, &reason, number)),
+            WalletAnswer::Refused(reason) => return Some(rejection(&transfer, &reason, number)),
             WalletAnswer::Unanswered { reason, wait } => {
                 let note = unanswered(&reason);
                 return Some((Input::Unanswered { reason, wait }, note));
@@ -71,7 +71,7 @@ pub(super) async fn obstacle(app: &App, checkout: &Checkout, number: u32) -> Opt
     None
 }
 
-fn refusal(transfer: &Transfer, reason: &str, number: u32) -> (Input, Note) {
+fn rejection(transfer: &Transfer, reason: &str, number: u32) -> (Input, Note) {
     let Transfer { from, to, currency, .. } = transfer;
     let remedy = if reason.contains("insufficientFunds") {
         format!("an operator must let {from} go below zero (lockstep account NUMBER open --overdraft)")

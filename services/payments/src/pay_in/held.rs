@@ -63,7 +63,7 @@ impl Checkout {
         }
     }
 
-    pub(super) fn refuse_release(&mut self, id: &str, reason: &str) {
+    pub(super) fn handle_release_rejection(&mut self, id: &str, reason: &str) {
         let Some(order) = self.orders.iter_mut().find(|order| order.id == id) else { return };
         order.refused_credits += 1;
         let reason = format!(

@@ -198,7 +198,7 @@ impl Checkout {
             return None;
         }
         self.sort_payments(now);
-        self.stop_if_refused();
+        self.stop_if_rejected();
         if self.stopped.is_some() {
             return None;
         }
@@ -345,7 +345,7 @@ impl Checkout {
                 self.handle_no_refund(now, number);
                 self.due = self.stopped.is_none().then_some(now);
             }
-            Input::RefundRefused(number, reason) => self.refuse_refund(number, reason),
+            Input::RefundRefused(number, reason) => self.handle_refund_rejection(number, reason),
             Input::RefundKeySpent { number, reason, had_no_effect } => {
                 self.spend_refund_key(now, number, reason, had_no_effect);
             }
@@ -364,14 +364,14 @@ impl Checkout {
                     refund.is_debited = true;
                 }
             }
-            Input::DebitRefused(number, reason) => self.refuse_debit(number, &reason),
+            Input::DebitRefused(number, reason) => self.handle_debit_rejection(number, &reason),
             Input::Repaid(number) => self.end_repayment(number, Repayment::Done),
             Input::RepaymentRefused(number) => self.end_repayment(number, Repayment::Refused),
-            Input::PageRefused(number, failure) => self.refuse_page(number, failure),
+            Input::PageRefused(number, failure) => self.handle_page_rejection(number, failure),
             Input::Released { order } => self.handle_release(&order),
-            Input::ReleaseRefused { order, reason } => self.refuse_release(&order, &reason),
+            Input::ReleaseRefused { order, reason } => self.handle_release_rejection(&order, &reason),
             Input::CreditRefused { order, transaction_id, reason } => {
-                self.refuse_credit(&order, &transaction_id, &reason);
+                self.handle_credit_rejection(&order, &transaction_id, &reason);
             }
             Input::Refused { reason } => self.stop(format!("the provider refuses a request: {reason}")),
             Input::PageWanted => {
@@ -415,7 +415,7 @@ impl Checkout {
         self.due = None;
     }
 
-    fn refuse_credit(&mut self, order: &str, transaction_id: &str, reason: &str) {
+    fn handle_credit_rejection(&mut self, order: &str, transaction_id: &str, reason: &str) {
         let is_it =
             |candidate: &&mut Order| candidate.id == order && candidate.transaction_id() == transaction_id;
         let Some(order) = self.orders.iter_mut().find(is_it).filter(|order| !order.wallet_updated) else {
@@ -423,12 +423,12 @@ impl Checkout {
         };
         order.refused_credits += 1;
         order.refusal = Some(reason.to_owned());
-        self.stop_if_refused();
+        self.stop_if_rejected();
     }
 
     /// Dead-letters the checkout if the wallet rejected a credit, but only after all other credits have an
     /// outcome. An operator cannot give the payment up while any credit's outcome is unknown.
-    fn stop_if_refused(&mut self) {
+    fn stop_if_rejected(&mut self) {
         let mut open = self.orders.iter().filter(|order| order.status == OrderStatus::Executing);
         let Some(order) = open.clone().find(|order| order.refusal.is_some()) else { return };
         if self.accepted.is_none() || open.any(|order| order.refusal.is_none()) {
@@ -443,7 +443,7 @@ impl Checkout {
         self.stop(reason);
     }
 
-    fn refuse_page(&mut self, number: u32, failure: Failure) {
+    fn handle_page_rejection(&mut self, number: u32, failure: Failure) {
         let is_current = self.sessions.last().is_some_and(|session| session.number == number);
         let Some(session) =
             self.session_mut(number).filter(|session| session.state == SessionState::Requested)

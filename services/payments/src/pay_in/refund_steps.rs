@@ -84,10 +84,10 @@ impl Checkout {
         }
     }
 
-    pub(super) fn refuse_refund(&mut self, number: u32, reason: String) {
+    pub(super) fn handle_refund_rejection(&mut self, number: u32, reason: String) {
         let Some(refund) = self.refund_mut(number) else { return };
         if refund.state == RefundState::Requested && refund.failure.is_none() {
-            refund.sending.refused();
+            refund.sending.rejected();
             refund.failure = Some(reason);
         }
     }
@@ -105,7 +105,7 @@ impl Checkout {
         }
     }
 
-    pub(super) fn refuse_debit(&mut self, number: u32, reason: &str) {
+    pub(super) fn handle_debit_rejection(&mut self, number: u32, reason: &str) {
         let Some(refund) = self.refund_mut(number).filter(|refund| !refund.is_debited) else { return };
         // Book a debt if the shop allows it, or if the provider has already executed the refund. A token
         // before the debit means that the refund originated at the provider.

@@ -288,12 +288,12 @@ impl PayOut {
                 self.reason = Some(reason);
             }
             Input::Returned => self.is_returned = true,
-            Input::WalletRefused(reason) => self.handle_wallet_refusal(&reason),
+            Input::WalletRefused(reason) => self.handle_wallet_rejection(&reason),
             Input::Report(report) => self.handle_report(now, report),
             Input::Unknown => self.sending.is_absent = self.provider <= ProviderState::Refused,
             Input::SendRefused(reason) => {
                 if self.provider == ProviderState::Unsent {
-                    self.sending.refused();
+                    self.sending.rejected();
                     self.provider = ProviderState::Refused;
                     self.reason = Some(reason);
                 }
@@ -319,7 +319,7 @@ impl PayOut {
             Input::ReversalRefused(name, reason) => {
                 let requested = self.reversal_mut(&name, ReversalState::Requested);
                 if let Some(reversal) = requested.filter(|reversal| reversal.failure.is_none()) {
-                    reversal.sending.refused();
+                    reversal.sending.rejected();
                     reversal.failure = Some(reason);
                 }
             }
@@ -338,7 +338,7 @@ impl PayOut {
                 if let Some(reversal) = self.reversal_mut(&name, ReversalState::Pending) {
                     reversal.refused_credits += 1;
                 }
-                self.handle_wallet_refusal(&reason);
+                self.handle_wallet_rejection(&reason);
             }
             Input::Refused(reason) => {
                 self.progress.stop(format!("the provider refuses a request: {reason}"));
@@ -347,7 +347,7 @@ impl PayOut {
         }
     }
 
-    fn handle_wallet_refusal(&mut self, reason: &str) {
+    fn handle_wallet_rejection(&mut self, reason: &str) {
         if self.hold == Some(HoldState::Posted) && !self.is_returned {
             self.refused_returns += 1;
         }

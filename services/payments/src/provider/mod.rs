@@ -224,7 +224,7 @@ pub enum WebhookError {
 /// A payment provider's API, as request builders and response parsers.
 pub trait Provider: Send + Sync + Debug {
     /// The reason why the provider cannot process this amount, if any.
-    fn refusal(&self, amount: Amount, currency: Currency) -> Option<String>;
+    fn rejection(&self, amount: Amount, currency: Currency) -> Option<String>;
 
     /// The smallest total that a buyer can be charged, if the provider publishes one.
     fn minimum_charge(&self, currency: Currency) -> Option<Amount>;

@@ -200,8 +200,8 @@ fn listed_event(kind: &str, item: &Value) -> Value {
 }
 
 impl Provider for Stripe {
-    fn refusal(&self, amount: Amount, currency: Currency) -> Option<String> {
-        amounts::refusal(amount, currency)
+    fn rejection(&self, amount: Amount, currency: Currency) -> Option<String> {
+        amounts::rejection(amount, currency)
     }
 
     fn minimum_charge(&self, currency: Currency) -> Option<Amount> {

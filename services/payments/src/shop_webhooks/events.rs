@@ -394,7 +394,7 @@ pub fn backlog(connection: &mut Connection, now: Time) -> Result<(i64, Option<Ti
 ///
 /// # Errors
 /// A database operation failed.
-pub fn forget(connection: &mut Connection, now: Time, age: Duration) -> Result<(), DatabaseError> {
+pub fn evict(connection: &mut Connection, now: Time, age: Duration) -> Result<(), DatabaseError> {
     let before = now.before(age);
     connection.execute(
         "DELETE FROM shop_delivery WHERE delivered_at IS NOT NULL

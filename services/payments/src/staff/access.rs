@@ -207,12 +207,12 @@ impl LoginThrottle {
     /// How long to wait before the next attempt, or `None` if it is allowed now.
     #[must_use]
     pub fn wait(&self, key: &str, now: Time) -> Option<Duration> {
-        let (_, failures) = self.present(key, now)?;
+        let (_, failures) = self.current(key, now)?;
         (failures >= Self::BURST).then_some(Self::INTERVAL)
     }
 
     /// The start of the current interval and the number of unexpired failures for `key`, if any remain.
-    fn present(&self, key: &str, now: Time) -> Option<(Time, u32)> {
+    fn current(&self, key: &str, now: Time) -> Option<(Time, u32)> {
         let (since, failures) = *self.0.get(key)?;
         let forgiven =
             u32::try_from(now.since(since).as_secs() / Self::INTERVAL.as_secs()).unwrap_or(u32::MAX);
@@ -222,11 +222,11 @@ impl LoginThrottle {
     /// Counts an attempt as a failure before its password is checked, so that concurrent attempts cannot
     /// bypass the limit.
     pub fn attempt(&mut self, key: &str, now: Time) {
-        let (since, failures) = self.present(key, now).unwrap_or((now, 0));
+        let (since, failures) = self.current(key, now).unwrap_or((now, 0));
         self.0.insert(key.to_owned(), (since, failures + 1));
         if self.0.len() > Self::MOST {
             let old: Vec<String> =
-                self.0.keys().filter(|key| self.present(key, now).is_none()).cloned().collect();
+                self.0.keys().filter(|key| self.current(key, now).is_none()).cloned().collect();
             for key in old {
                 self.0.remove(&key);
             }

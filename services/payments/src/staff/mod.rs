@@ -152,13 +152,13 @@ pub(crate) fn router(pages: Pages) -> Router {
         .route("/login", get(login_page).post(log_in))
         .route("/logout", post(log_out))
         .route("/style.css", get(html::style))
-        .fallback(|| async { refusal(StatusCode::NOT_FOUND, "Not found", "There is no such page.") })
+        .fallback(|| async { error_page(StatusCode::NOT_FOUND, "Not found", "There is no such page.") })
         .layer(DefaultBodyLimit::max(MAX_BODY))
         .with_state(pages)
 }
 
 /// Renders an error page.
-fn refusal(status: StatusCode, title: &str, reason: &str) -> Response {
+fn error_page(status: StatusCode, title: &str, reason: &str) -> Response {
     let content = format!("<p>{}</p><p><a href=\"/\">All payments</a></p>", text(reason));
     page_with(status, title, None, "", "", &content)
 }
@@ -182,7 +182,7 @@ impl IntoResponse for Failure {
 impl Failure {
     fn new(status: StatusCode, reason: &str) -> Self {
         let title = if status == StatusCode::NOT_FOUND { "Not found" } else { "Not done" };
-        Self(refusal(status, title, reason))
+        Self(error_page(status, title, reason))
     }
 }
 

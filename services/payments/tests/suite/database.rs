@@ -268,7 +268,7 @@ fn money_that_leaves_is_loaded_as_it_was_stored_at_every_step() {
 
         let limits = Limits { unverified: amount("12.50"), basic: amount("100") };
         let mut refusal = |more: &str| {
-            account_checks::refusal(&mut connection, &limits, &[("alice", amount(more))], eur).unwrap()
+            account_checks::rejection(&mut connection, &limits, &[("alice", amount(more))], eur).unwrap()
         };
         assert_eq!(refusal("0"), None);
         assert!(
@@ -317,8 +317,8 @@ fn webhooks_and_answers_are_kept_once() {
         assert_eq!(stories::answer_of(&mut connection, "shop", "key").unwrap(), Some(answer));
         assert_eq!(stories::answer_of(&mut connection, "other", "key").unwrap(), None);
         let day = Duration::from_secs(86_400);
-        assert_eq!(stories::forget_answers(&mut connection, NOW.after(day), day).unwrap(), 0);
-        assert_eq!(stories::forget_answers(&mut connection, NOW.after(day * 2), day).unwrap(), 1);
+        assert_eq!(stories::evict_responses(&mut connection, NOW.after(day), day).unwrap(), 0);
+        assert_eq!(stories::evict_responses(&mut connection, NOW.after(day * 2), day).unwrap(), 1);
     });
 }
 

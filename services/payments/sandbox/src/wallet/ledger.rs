@@ -208,7 +208,7 @@ impl Ledger {
         self.balances.get(&(account.to_owned(), currency.to_owned())).copied().unwrap_or_default().available
     }
 
-    pub(super) fn refusal(&self, transfer: &Transfer) -> Option<&'static str> {
+    pub(super) fn rejection(&self, transfer: &Transfer) -> Option<&'static str> {
         let parts = transfer.parts();
         if parts.iter().any(|(account, _)| !self.accounts.contains(account)) {
             return Some("unknownAccount");

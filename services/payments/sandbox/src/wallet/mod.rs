@@ -137,7 +137,7 @@ async fn execute(sandbox: &Sandbox, read: impl FnOnce(&Value) -> Option<Transfer
             wanted.moved = Some(moved.to_plain_text());
             wanted.refusal = moved.is_zero().then(|| "insufficientFunds".to_owned());
         }
-        wanted.refusal = wanted.refusal.take().or(state.ledger.refusal(&wanted).map(str::to_owned));
+        wanted.refusal = wanted.refusal.take().or(state.ledger.rejection(&wanted).map(str::to_owned));
         state.record(Entry::Transfer(wanted.clone()));
         wanted.clone()
     });

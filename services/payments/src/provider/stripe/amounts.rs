@@ -21,7 +21,7 @@ pub(super) fn units(amount: Amount, currency: Currency) -> String {
     amount.to_units(digits(currency)).unwrap_or_default().to_string()
 }
 
-pub(super) fn refusal(amount: Amount, currency: Currency) -> Option<String> {
+pub(super) fn rejection(amount: Amount, currency: Currency) -> Option<String> {
     // For currencies with three decimal places, Stripe requires the last digit to be zero.
     let usable = digits(currency).min(2);
     let is_payable = amount.to_units(usable).is_some_and(|units| units > 0);

@@ -56,7 +56,7 @@ pub async fn run(app: Arc<App>, addresses: Vec<(ShopAddress, Signer)>) {
     let names: Vec<(String, String)> =
         addresses.iter().map(|(address, _)| (address.caller.clone(), address.url.clone())).collect();
     for (address, signer) in addresses {
-        tokio::spawn(serve(Arc::clone(&app), address.url, Arc::new(signer)));
+        tokio::spawn(serve(Arc::clone(&app), address.caller, address.url, Arc::new(signer)));
     }
     loop {
         let (names, now) = (names.clone(), app.now());
@@ -73,12 +73,13 @@ pub async fn run(app: Arc<App>, addresses: Vec<(ShopAddress, Signer)>) {
 }
 
 /// The delivery loop for one endpoint.
-async fn serve(app: Arc<App>, url: String, signer: Arc<Signer>) {
+async fn serve(app: Arc<App>, caller: String, url: String, signer: Arc<Signer>) {
     let places = Arc::new(Semaphore::new(CONCURRENCY));
     loop {
         let free = u32::try_from(places.available_permits()).unwrap_or_default();
-        let (now, address) = (app.now(), url.clone());
-        let claim = move |connection: &mut Connection| events::claim(connection, &address, now, LEASE, free);
+        let (now, shop, address) = (app.now(), caller.clone(), url.clone());
+        let claim =
+            move |connection: &mut Connection| events::claim(connection, &shop, &address, now, LEASE, free);
         let due = if free == 0 { Ok(Vec::new()) } else { app.database.run::<_, DatabaseError>(claim).await };
         let due = due.unwrap_or_else(|error| {
             tracing::warn!(url, "webhooks to this address wait: {error}");

@@ -229,13 +229,14 @@ pub struct DueDelivery {
     pub attempts: u32,
 }
 
-/// Leases up to `most` due deliveries for `url` by postponing their due time. Another process can take them
-/// over once the lease expires.
+/// Leases up to `most` of `caller`'s due deliveries for `url` by postponing their due time. Another process
+/// can take them over once the lease expires. Callers may share a URL, but each has its own signing secret.
 ///
 /// # Errors
 /// A database operation failed.
 pub fn claim(
     connection: &mut Connection,
+    caller: &str,
     url: &str,
     now: Time,
     lease: Duration,
@@ -243,9 +244,9 @@ pub fn claim(
 ) -> Result<Vec<DueDelivery>, DatabaseError> {
     let rows = connection.query(
         "UPDATE shop_delivery SET due_at = $3 WHERE url = $1 AND due_at <= $2 AND event_id IN
-         (SELECT event_id FROM shop_delivery WHERE url = $1 AND due_at <= $2 ORDER BY due_at LIMIT $4)
+         (SELECT event_id FROM shop_delivery WHERE url = $1 AND caller = $5 AND due_at <= $2 ORDER BY due_at LIMIT $4)
          RETURNING event_id, attempts",
-        &[url.into(), now.into(), now.after(lease).into(), most.into()],
+        &[url.into(), now.into(), now.after(lease).into(), most.into(), caller.into()],
     )?;
     let mut due = Vec::new();
     for row in &rows {

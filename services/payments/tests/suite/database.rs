@@ -12,6 +12,7 @@ use payments::pay_in::{
     Action, Checkout, Input, Order, RefundReport, RefundState, SessionReport, SessionState,
 };
 use payments::reconciliation::EntryState;
+use payments::shop_webhooks::events;
 use payments::time::Time;
 use std::time::Duration;
 
@@ -298,6 +299,26 @@ fn a_checkout_belongs_to_one_process_until_its_lease_ends() {
             |now: Time, most| checkouts::claim(&mut connection, now, lease, most, Time(0)).unwrap().len();
         assert_eq!((claim(Time(NOW.0 - 1), 9), claim(NOW, 2), claim(NOW, 9), claim(NOW, 9)), (0, 2, 1, 0));
         assert_eq!(claim(NOW.after(lease), 9), 3);
+    });
+}
+
+#[test]
+fn callers_that_share_a_url_claim_only_their_own_webhooks() {
+    with_databases(|address| {
+        let mut connection = open(address);
+        let (callers, url) = (["books", "toys"], "https://shop.example/hook");
+        for caller in callers {
+            let sql =
+                "INSERT INTO shop_event (event_id, checkout_id, kind, content, created_at, is_new, caller)
+                       VALUES ($1, 'c-1', 'refund.done', '{}', $2, $3, $1)";
+            connection.execute(sql, &[caller.into(), NOW.into(), true.into()]).unwrap();
+        }
+        let endpoints = callers.map(|caller| (caller.to_owned(), url.to_owned()));
+        events::plan_deliveries(&mut connection, &endpoints, NOW).unwrap();
+        for caller in callers {
+            let due = events::claim(&mut connection, caller, url, NOW, Duration::from_secs(60), 9).unwrap();
+            assert_eq!(due.iter().map(|delivery| delivery.event.as_str()).collect::<Vec<_>>(), [caller]);
+        }
     });
 }
 

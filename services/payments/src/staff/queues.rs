@@ -107,9 +107,12 @@ async fn decide(
     let path = format!("/payments/{}", encode(&id));
     let work = move |connection: &mut Connection| {
         let checkout = checkouts::load(connection, &id)?;
+        let is_stopped = checkout.as_ref().is_some_and(|checkout| checkout.stopped.is_some());
         let is_seen =
             checkout.is_some_and(|checkout| checkout.orders.iter().any(|order| member.sees(&order.seller)));
         anyhow::ensure!(is_seen, "There is no payment with this id.");
+        // A stale page must not abandon a payment that a colleague has resumed.
+        anyhow::ensure!(is_stopped || !decision.gives_up, "It is not stopped any more. Load its page again.");
         people::decide(connection, &id, &decision, &clearing, now)
     };
     let done = pages.0.app.database.run::<(), anyhow::Error>(work).await;

@@ -328,6 +328,8 @@ fn staff_see_the_story_of_a_payment_and_decide_by_their_roles() {
     for forbidden in ["/payments.csv", "/mismatches", "/mismatches.csv"] {
         assert_eq!(world.page(&support, forbidden).status, 403, "{forbidden}");
     }
+    let stale = world.form(&finance, "/payments/c-2", "/payments/c-1/give-up", "reason=an+old+page");
+    assert!(stale.status == 409 && stale.body.contains("not stopped any more"), "{}", stale.body);
     let give_up = "/payments/c-2/give-up";
     assert_eq!(world.form(&support, "/payments/c-2", give_up, "reason=no").status, 403);
     assert_eq!(world.form(&finance, "/payments/c-2", give_up, "reason=+").status, 400);

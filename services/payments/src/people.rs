@@ -197,10 +197,11 @@ pub(crate) fn resume(
 ) -> anyhow::Result<ExitCode> {
     let (mut connection, clearing) = open(config)?;
     let decision = Decision { by: by.to_owned(), gives_up, reason: reason.to_owned() };
+    let outcome = if gives_up { "given up" } else { "resumed" };
     let mut failures = Vec::new();
     for id in ids {
         match resume_one(&mut connection, id, &decision, &clearing) {
-            Ok(id) => print(format!("{id} is resumed\n").as_bytes())?,
+            Ok(id) => print(format!("{id} is {outcome}\n").as_bytes())?,
             Err(error) => failures.push(if ids.len() > 1 { error.context(id.clone()) } else { error }),
         }
     }

@@ -275,8 +275,8 @@ async fn a_refund_that_fails_ends_and_its_money_returns_to_those_who_paid() {
     world.dashboard(&format!("refunds/{}", world.last_refund().await), "result=fail").await;
     world.wait_for_refunds("c-1-0", &["100.00 FAILED", "100.00 FAILED"]).await;
     has_all_back().await;
-    for command in ["resend", "give-up"] {
-        world.output(&[command, "c-1"]);
+    for (command, expected) in [("resend", "c-1 is resumed\n"), ("give-up", "c-1 is given up\n")] {
+        assert_eq!(world.output(&[command, "c-1"]), expected);
         has_all_back().await;
     }
     assert_eq!(world.at_provider("refunds").await["data"].as_array().unwrap().len(), 1);

@@ -235,7 +235,9 @@ fn skip_availability<'a>(fields: &mut impl Iterator<Item = &'a str>, funds: &str
     let skipped = match funds {
         "V" => 2,
         "S" => 3,
-        "D" => 2 * fields.next().and_then(|count| count.parse::<usize>().ok()).unwrap_or_default(),
+        "D" => {
+            fields.next().and_then(|count| count.parse::<usize>().ok()).unwrap_or_default().saturating_mul(2)
+        }
         _ => 0,
     };
     // The count is untrusted input, so stop as soon as the fields run out.

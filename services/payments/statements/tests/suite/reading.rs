@@ -350,3 +350,9 @@ fn a_charge_in_another_currency_is_no_fee_in_the_accounts() {
         assert_eq!(Ok(statements[0].lines[0].fee), Amount::parse(fee));
     }
 }
+
+#[test]
+fn bai2_survives_a_huge_count_of_availability_fields() {
+    let text = BAI2.replace("17700,2,Z/", &format!("17700,2,D,{}/", usize::MAX));
+    assert_eq!(amounts(&read(&text).unwrap()[0]), ["97.00", "80.00", "-5.50"]);
+}

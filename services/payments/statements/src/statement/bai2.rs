@@ -254,12 +254,14 @@ fn read_account(record: &Record, group: &Group, created: &str) -> Result<Account
     let currency = read_currency(record, fields.next().unwrap_or_default())?.unwrap_or(group.currency);
     let (mut opening, mut closing, mut total) = (None, None, Amount::ZERO);
     while let Some(code) = fields.next() {
-        let amount = read_amount(record, fields.next().unwrap_or_default(), currency)?;
+        let text = fields.next().unwrap_or_default();
+        let amount = read_amount(record, text, currency)?;
         let _item_count = fields.next();
         let funds = fields.next().unwrap_or_default();
         skip_availability(&mut fields, funds);
         total += amount;
-        let balance = Some(Balance { amount, date: group.date });
+        // An empty amount means that the bank does not report this balance, not that the balance is zero.
+        let balance = (!text.is_empty()).then_some(Balance { amount, date: group.date });
         match code.parse() {
             Ok(OPENING_LEDGER) => opening = balance,
             Ok(CLOSING_LEDGER) => closing = balance,

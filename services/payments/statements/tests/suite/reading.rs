@@ -356,3 +356,16 @@ fn bai2_survives_a_huge_count_of_availability_fields() {
     let text = BAI2.replace("17700,2,Z/", &format!("17700,2,D,{}/", usize::MAX));
     assert_eq!(amounts(&read(&text).unwrap()[0]), ["97.00", "80.00", "-5.50"]);
 }
+
+#[test]
+fn bai2_tells_an_unreported_balance_from_zero() {
+    for (amount, expected) in [("", None), ("0", Some(Amount::ZERO))] {
+        let text = format!(
+            "01,B,C,261224,2030,1/\n02,C,B,1,261224/\n03,7,USD,010,{amount},,,015,{amount},,/\n49,0/\n98,0/\n99,0/\n"
+        );
+        let statements = read(&text).unwrap();
+        for balance in [statements[0].opening, statements[0].closing] {
+            assert_eq!(balance.map(|balance| balance.amount), expected);
+        }
+    }
+}

@@ -59,6 +59,8 @@ struct PartAmount {
     currency: Currency,
     /// `None` if the transaction inherits its entry's credit or debit indicator.
     is_credit: Option<bool>,
+    /// The charges included in `amount`, or `None` if they are unreadable.
+    fee: Option<Amount>,
 }
 
 impl Reader {
@@ -167,9 +169,10 @@ impl Reader {
         // entry as one line.
         match parts.filter(|parts| parts.len() > 1 && parts.iter().copied().sum::<Amount>() == net) {
             Some(parts) => {
+                let fees = split_fee(entry.fee, &transactions, &parts, currency);
                 for (index, (transaction, part)) in transactions.into_iter().zip(parts).enumerate() {
                     let id = entry.id.as_ref().map(|id| format!("{id}/{}", index + 1));
-                    let (fee, position) = (Amount::ZERO, transaction.line);
+                    let (fee, position) = (fees[index], transaction.line);
                     let line = Line { net: part, fee, position, id, ..entry.clone() };
                     self.lines.push(describe(line, references, &[transaction]));
                 }
@@ -223,8 +226,8 @@ fn balance(node: &Element) -> Result<NamedBalance<'_>, StatementError> {
     Ok(NamedBalance { code, currency, balance: Balance { amount, date } })
 }
 
-/// Sums the charges included in an entry's amount. Charges in another currency are ignored, because their
-/// value in the account's currency is unknown.
+/// Sums the charges included in the amount of an entry or transaction. Charges in another currency are
+/// ignored, because their value in the account's currency is unknown.
 fn deducted_fee(node: &Element, currency: Currency) -> Result<Amount, StatementError> {
     let mut fee = Amount::ZERO;
     let records = node.all("Chrgs").flat_map(|charges| charges.all("Rcrd"));
@@ -236,6 +239,23 @@ fn deducted_fee(node: &Element, currency: Currency) -> Result<Amount, StatementE
         }
     }
     Ok(fee)
+}
+
+/// Allocates the charges included in a batch entry to its transactions, whose signed amounts are `parts`.
+/// Uses the bank's itemization if that adds up to `fee`, and otherwise divides `fee` pro rata.
+fn split_fee(fee: Amount, transactions: &[Transaction], parts: &[Amount], currency: Currency) -> Vec<Amount> {
+    let itemized: Option<Vec<Amount>> =
+        transactions.iter().map(|transaction| transaction.amount.as_ref().ok()?.as_ref()?.fee).collect();
+    if let Some(fees) = itemized.filter(|fees| fees.iter().copied().sum::<Amount>() == fee) {
+        return fees;
+    }
+    // A charge that is listed as a transaction already has its own line, and must not be counted twice.
+    if parts.contains(&-fee) {
+        return vec![Amount::ZERO; parts.len()];
+    }
+    let weights: Vec<Amount> = parts.iter().map(|part| part.abs()).collect();
+    let shares = fee.abs().divide(&weights, currency);
+    shares.into_iter().map(|share| if fee.is_negative() { -share } else { share }).collect()
 }
 
 fn transaction(node: &Element) -> Transaction {
@@ -254,7 +274,7 @@ fn transaction(node: &Element) -> Transaction {
     let part = |element| {
         let (amount, currency) = amount(element)?;
         let is_credit = node.at(&["CdtDbtInd"]).map(|_| is_credit(node)).transpose()?;
-        Ok(PartAmount { amount, currency, is_credit })
+        Ok(PartAmount { amount, currency, is_credit, fee: deducted_fee(node, currency).ok() })
     };
     Transaction {
         line: node.line,

@@ -369,3 +369,18 @@ fn bai2_tells_an_unreported_balance_from_zero() {
         }
     }
 }
+
+#[test]
+fn camt053_keeps_the_charges_of_a_batch_that_it_splits() {
+    let charges = "<Chrgs><Rcrd><Amt Ccy=\"EUR\">8.00</Amt><ChrgInclInd>true</ChrgInclInd></Rcrd></Chrgs>";
+    let charge_after = |text: &str, anchor: &str| text.replace(anchor, &format!("{anchor}{charges}"));
+    let total = charge_after(CAMT, "B-2</AcctSvcrRef>");
+    let itemized = charge_after(&total, "DEPOSIT-32</EndToEndId></Refs>");
+    let own_line = total
+        .replace(">50.00<", ">88.00<")
+        .replace(">30.00</Amt><CdtDbtInd>CRDT", ">8.00</Amt><CdtDbtInd>DBIT");
+    for (text, expected) in [(total, ["5", "3"]), (itemized, ["0", "8"]), (own_line, ["0", "0"])] {
+        let statements = read(&text).unwrap();
+        assert_eq!([1, 2].map(|index: usize| statements[0].lines[index].fee.to_plain_text()), expected);
+    }
+}

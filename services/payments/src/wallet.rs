@@ -268,6 +268,20 @@ fn known_transfer(body: &Value) -> Option<KnownTransfer> {
     Some(KnownTransfer { state, legs, at: Time(body.get("time")?.as_i64()?) })
 }
 
+/// Reads an account's available balance, or returns `None` if the response is malformed. The wallet omits
+/// currencies that the account has never held, so a missing entry means zero.
+fn available_balance(account: &Value, currency: Currency) -> Option<Amount> {
+    let balances = account.get("balances")?.as_array()?;
+    match balances.iter().find(|balance| balance["currency"].as_str() == Some(currency.code())) {
+        Some(balance) => Amount::parse_truncated(balance["available"].as_str()?).ok(),
+        None => Some(Amount::ZERO),
+    }
+}
+
+fn malformed() -> NoAnswer {
+    NoAnswer { reason: "the wallet's answer is malformed".to_owned(), wait: None }
+}
+
 impl Wallet for HttpWallet {
     fn open_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, WalletAnswer> {
         Box::pin(self.post("/v1/wallet/accounts", json!({"account": account})))
@@ -309,7 +323,6 @@ impl Wallet for HttpWallet {
     fn find<'a>(&'a self, transaction_id: &'a str) -> BoxFuture<'a, Result<Option<KnownTransfer>, NoAnswer>> {
         Box::pin(async move {
             let found = self.look_up(&format!("/v1/wallet/transfers/{transaction_id}")).await?;
-            let malformed = || NoAnswer { reason: "the wallet's answer is malformed".to_owned(), wait: None };
             found.map(|body| known_transfer(&body).ok_or_else(malformed)).transpose()
         })
     }
@@ -332,13 +345,26 @@ impl Wallet for HttpWallet {
     ) -> BoxFuture<'a, Result<Option<Amount>, NoAnswer>> {
         Box::pin(async move {
             let found = self.account(account).await?;
-            Ok(found.map(|body| {
-                let balances = body.get("balances").and_then(Value::as_array);
-                let is_it = |balance: &&Value| balance["currency"].as_str() == Some(currency.code());
-                let balance = balances.and_then(|balances| balances.iter().find(is_it));
-                let text = balance.and_then(|balance| balance["available"].as_str());
-                text.and_then(|text| Amount::parse_truncated(text).ok()).unwrap_or_default()
-            }))
+            found.map(|body| available_balance(&body, currency).ok_or_else(malformed)).transpose()
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unreadable_balance_is_not_zero() {
+        let eur = Currency::from_code("EUR").unwrap();
+        for (balances, expected) in [
+            (json!([{"currency": "EUR", "available": "12.50"}]), Some(Amount::from_minor(1250, eur))),
+            (json!([{"currency": "USD", "available": "12.50"}]), Some(Amount::ZERO)),
+            (json!([{"currency": "EUR", "available": "much"}]), None),
+            (json!([{"currency": "EUR"}]), None),
+            (Value::Null, None),
+        ] {
+            assert_eq!(available_balance(&json!({"balances": balances}), eur), expected, "{balances}");
+        }
     }
 }

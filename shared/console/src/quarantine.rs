@@ -163,7 +163,7 @@ pub fn submit(
         client.repeat(signed, "the supervisors' decision", &mut |message| match message {
             Message::Quarantined(list) => done |= list.iter().any(|known| known.position == position),
             Message::QuarantineRefused { position: other, why } if *other == position => {
-                rejection = Some(*why)
+                rejection = Some(*why);
             }
             _ => {}
         })?;

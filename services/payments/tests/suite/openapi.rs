@@ -246,7 +246,7 @@ async fn the_document_has_exactly_the_routes_error_codes_and_events_of_the_sourc
             && !word.contains(['.', '_'])
     };
     let mut codes: BTreeSet<&str> = words(&api).filter(is_camel_case).collect();
-    for constructor in ["Problem::new(", "Problem::refused("] {
+    for constructor in ["Problem::new(", "Problem::rejected("] {
         let arguments = api.split(constructor).skip(1).map(|call| call.split(')').next().unwrap());
         codes.extend(arguments.filter_map(|arguments| arguments.split('"').nth(1)));
     }

@@ -68,13 +68,17 @@ pub(crate) fn first_kept(file: &File) -> io::Result<u64> {
 /// # Errors
 /// The file cannot be opened.
 pub fn first_readable(path: &Path) -> io::Result<u64> {
-    if path_of(path).is_file() { Ok(0) } else { first_kept(&File::open(path)?) }
+    let (kept, archived) = (first_kept(&File::open(path)?)?, path_of(path));
+    // The archive starts with a hole if bytes were removed before it was linked. It is empty if its first
+    // copy has failed.
+    let has_archive = archived.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
+    Ok(if has_archive { kept.min(first_kept(&File::open(archived)?)?) } else { kept })
 }
 
 /// Fills `to` from offset `from`, reading any removed bytes from the archive.
 ///
 /// # Errors
-/// [`ErrorKind::NotFound`] if the bytes were removed and the archive file is missing, or any read error.
+/// [`ErrorKind::NotFound`] if the bytes were removed and are not in the archive, or any read error.
 pub fn read(path: &Path, to: &mut [u8], from: u64) -> io::Result<()> {
     read_open(&File::open(path)?, path, to, from)
 }
@@ -85,7 +89,11 @@ pub(crate) fn read_open(file: &File, path: &Path, to: &mut [u8], from: u64) -> i
     let removed = first_kept(file)?.saturating_sub(from).min(to.len() as u64);
     if removed > 0 {
         let removed = usize::try_from(removed).map_err(io::Error::other)?;
-        File::open(path_of(path))?.read_exact_at(&mut to[..removed], from)?;
+        let archived = File::open(path_of(path))?;
+        if from < first_kept(&archived)? {
+            return Err(io::Error::new(ErrorKind::NotFound, "the bytes were removed without an archive"));
+        }
+        archived.read_exact_at(&mut to[..removed], from)?;
     }
     Ok(())
 }
@@ -237,6 +245,21 @@ mod tests {
                 assert_eq!(first_readable(&path).expect("it is known"), expected, "{damage}");
             }
         }
+    }
+
+    #[test]
+    fn bytes_removed_before_the_archive_was_linked_are_not_found() {
+        let dir = tempfile::tempdir().unwrap();
+        let (path, all) = (dir.path().join("trades-1"), records(100_000));
+        std::fs::write(&path, &all).unwrap();
+        remove_beginning(&path, 1 << 20).unwrap();
+        std::fs::create_dir(dir.path().join(ARCHIVE)).unwrap();
+        remove_beginning(&path, 2 << 20).unwrap();
+        assert_eq!(first_readable(&path).unwrap(), 1 << 20);
+        let mut found = [0_u8; 24];
+        assert_eq!(read(&path, &mut found, 0).unwrap_err().kind(), ErrorKind::NotFound);
+        read(&path, &mut found, 1 << 20).unwrap();
+        assert!(all[1 << 20..].starts_with(&found));
     }
 
     #[test]

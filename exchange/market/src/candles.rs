@@ -178,9 +178,11 @@ impl Candles {
                 last.trades += 1;
                 continue;
             }
-            if ring.len() == capacity {
-                let candle = ring.pop_front();
-                candle.into_iter().for_each(|candle| closed(ClosedCandle { instrument, resolution, candle }));
+            // A ring can exceed the capacity if it was restored from a checkpoint with a larger one.
+            while ring.len() >= capacity
+                && let Some(candle) = ring.pop_front()
+            {
+                closed(ClosedCandle { instrument, resolution, candle });
             }
             ring.push_back(Candle {
                 begin,
@@ -202,5 +204,25 @@ impl Candles {
     ) -> impl DoubleEndedIterator<Item = &Candle> + ExactSizeIterator {
         static NONE: VecDeque<Candle> = VecDeque::new();
         self.rings.get(&instrument).map_or(&NONE, |rings| &rings[resolution as usize]).iter()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_ring_restored_with_a_smaller_capacity_evicts_its_excess_in_order() {
+        let (instrument, mut saved) = (InstrumentId(1), Candles::new(5));
+        for second in 0..5 {
+            saved.note(instrument, Nanos(second * SECOND), Price(1), Qty(1), &mut |_| {});
+        }
+        let mut restored = Candles { rings: saved.rings, capacity: 2 };
+        let mut evicted: Vec<u64> = Vec::new();
+        restored.note(instrument, Nanos(5 * SECOND), Price(1), Qty(1), &mut |closed| {
+            evicted.push(closed.candle.begin.0 / SECOND);
+        });
+        assert_eq!(evicted, [0, 1, 2, 3]);
+        assert_eq!(restored.of(instrument, Resolution::Second).len(), 2);
     }
 }

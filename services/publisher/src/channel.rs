@@ -7,13 +7,14 @@ use crate::checksums::Checksums;
 use crate::snapshot_server::{Snapshot, SnapshotHandover};
 use anyhow::Context;
 use bus::mold::RequestPacket;
-use bus::repair::MAX_DATAGRAMS_PER_REPAIR;
+use bus::repair::{MAX_DATAGRAMS_PER_REPAIR, MAX_QUEUED_REQUESTS};
 use bus::{
     DatagramSocket, MulticastPublication, Publication, Publisher, PublisherConfig, RepairResponder,
     SendOutcome, Session, Socket, SocketOptions, StreamKind, Transmit,
 };
 use node::{Configuration, Duty, NodeEntry};
 use persist::{Bytes, persist};
+use std::collections::VecDeque;
 use std::io;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::os::fd::RawFd;
@@ -238,6 +239,9 @@ pub(crate) struct RepairSocket {
     /// The number of recent messages that the publication retransmits from memory.
     ring_len: u64,
     max_datagram: usize,
+    /// Requests that wait to be served from the file. Any beyond [`MAX_QUEUED_REQUESTS`] are dropped, and
+    /// their consumers retry.
+    queued: VecDeque<(SocketAddr, RequestPacket)>,
 }
 
 impl RepairSocket {
@@ -247,7 +251,7 @@ impl RepairSocket {
         ring_len: u64,
         max_datagram: usize,
     ) -> Self {
-        Self { socket, archive, ring_len, max_datagram }
+        Self { socket, archive, ring_len, max_datagram, queued: VecDeque::new() }
     }
 
     /// Sends the requested messages from the file.
@@ -280,17 +284,20 @@ impl Socket for RepairSocket {
             }
             None => Default::default(),
         };
-        let mut requested = None;
+        let queued = &mut self.queued;
         let received = self.socket.recv(|from, bytes| match RequestPacket::parse(bytes) {
             Ok(request) if request.session == session && request.first < first_in_ring => {
-                requested = Some((from, request));
+                if queued.len() < MAX_QUEUED_REQUESTS && !queued.contains(&(from, request)) {
+                    queued.push_back((from, request));
+                }
             }
             _ => show(from, bytes),
         })?;
-        if let Some((peer, request)) = requested {
-            self.answer(peer, &request)?;
-        }
-        Ok(received)
+        // Serve only one request per call, because the live feed waits while the file is read.
+        let Some((peer, request)) = self.queued.pop_front() else { return Ok(received) };
+        self.answer(peer, &request)?;
+        // Count the response as work, so that the caller comes back for the rest of the queue.
+        Ok(received.max(1))
     }
 
     fn send_to(&mut self, bytes: &[u8], to: SocketAddr) -> io::Result<SendOutcome> {
@@ -303,5 +310,43 @@ impl Socket for RepairSocket {
 
     fn descriptors(&self, out: &mut Vec<RawFd>) {
         Socket::descriptors(&self.socket, out);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::{Ipv4Addr, UdpSocket};
+    use std::time::Duration;
+
+    #[test]
+    fn all_requests_of_one_batch_are_served_from_the_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let session = session_name(*b"TST", StreamKind::Market, 1);
+        let mut archive = MessageArchive::open(&dir.path().join("feed.itch"), session).unwrap();
+        let mut blocks = Blocks::default();
+        (1..=9_u8).for_each(|number| blocks.push(&[number; MIN_MESSAGE_LEN]));
+        archive.append(&blocks, session).unwrap();
+
+        let any_port = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 0);
+        let socket = DatagramSocket::bind(any_port, &SocketOptions::LOOPBACK).unwrap();
+        let consumer = UdpSocket::bind(any_port).unwrap();
+        consumer.set_read_timeout(Some(Duration::from_millis(10))).unwrap();
+        for first in 1..=3 {
+            let request = RequestPacket { session: session.to_bytes(), first, count: 1 };
+            consumer.send_to(&request.to_bytes(), socket.local_addr()).unwrap();
+        }
+
+        let archive = Some(Arc::new(Mutex::new(archive)));
+        let mut socket = RepairSocket::new(socket, archive, 1, bus::DEFAULT_MAX_DATAGRAM);
+        let mut datagram = [0_u8; 256];
+        let responses = (0..3_000).filter_map(|_| {
+            socket.recv(&mut |_, _| {}).unwrap();
+            let len = consumer.recv(&mut datagram).ok()?;
+            Some(datagram[len - 1])
+        });
+        let mut served: Vec<u8> = responses.take(3).collect();
+        served.sort_unstable();
+        assert_eq!(served, [1, 2, 3]);
     }
 }

@@ -220,7 +220,8 @@ impl Accounts {
     pub(crate) fn define_currency(
         &mut self,
         currency: CurrencyId,
-        (decimals, most_decimals): (u8, u8),
+        decimals: u8,
+        most_decimals: u8,
         code: CurrencyCode,
     ) -> Result<(), RejectReason> {
         let taken = self.currencies.iter().flatten().any(|other| other.code == code);

@@ -142,7 +142,7 @@ impl Exchange {
         let currency = CurrencyId(self.number_for(currency.0.into(), is_taken, context) as u16);
         let most =
             if self.rules.allows_fine_currencies() { MAX_CURRENCY_DECIMALS } else { MAX_FINER_DECIMALS };
-        let done = self.accounts.define_currency(currency, (decimals, most), code);
+        let done = self.accounts.define_currency(currency, decimals, most, code);
         let done = done.map(|()| CurrencyDefined { currency, decimals, reserved: [0; 5], code });
         announce_result(CommandKind::DefineCurrency, done, context);
     }

@@ -36,7 +36,7 @@ impl Exchange {
     #[cold]
     pub(crate) fn interrupt(&mut self, id: InstrumentId, context: &mut CommandContext<'_>) {
         let length_ms = self.instruments.existing(id).prices.controls.interruption_ms;
-        self.schedule_call_end(id, CallReason::VolatilityInterruption, (length_ms, 0), context);
+        self.schedule_call_end(id, CallReason::VolatilityInterruption, length_ms, 0, context);
     }
 
     /// Handles the calendar's scheduled auction time. Starts the random end if one is configured, and
@@ -48,7 +48,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         if self.instruments.existing(id).prices.controls.random_end_ms > 0 {
-            self.schedule_call_end(id, CallReason::RandomEnd, (0, 0), context);
+            self.schedule_call_end(id, CallReason::RandomEnd, 0, 0, context);
         } else {
             self.end_or_extend_call(id, 0, act, context);
         }
@@ -81,7 +81,7 @@ impl Exchange {
         let (controls, phase) = (instrument.prices.controls, instrument.market.phase);
         match (extensions < controls.extensions).then(|| self.reason_to_extend(id)).flatten() {
             Some(reason) => {
-                self.schedule_call_end(id, reason, (controls.extension_ms, extensions + 1), context);
+                self.schedule_call_end(id, reason, controls.extension_ms, extensions + 1, context);
             }
             None => self.change_phase(id, phase_after(phase), act, context),
         }
@@ -106,7 +106,8 @@ impl Exchange {
         &mut self,
         id: InstrumentId,
         reason: CallReason,
-        (length_ms, extensions): (u32, u8),
+        length_ms: u32,
+        extensions: u8,
         context: &mut CommandContext<'_>,
     ) {
         let instrument = self.instruments.existing(id);

@@ -15,7 +15,7 @@ use crate::forgetting::{ClOrdIdUse, KnownOrder};
 use crate::ledger::FIRST_ACCOUNT;
 use crate::market_orders::{Taker, Valuation};
 use crate::new_order::Arrival;
-use crate::orders::{LadderKind, Order, QuoteKey};
+use crate::orders::{Addressee, LadderKind, Order, QuoteKey};
 use crate::settlement::{notional_value, required_funds};
 use book::Slot;
 use wire::attachment::NamedOrder;
@@ -37,6 +37,15 @@ impl Target {
     fn unknown(reason: RejectReason) -> Self {
         Self { order: OrderId(0), status: OrderStatus::Rejected, slot: Err(reason), cl_ord_id: None }
     }
+}
+
+/// The fields of a cancel or replace request that its rejection repeats.
+struct RejectedRequest {
+    response_to: ResponseTo,
+    instrument: InstrumentId,
+    /// The request's own ClOrdID.
+    request: ClOrdId,
+    orig_cl_ord_id: ClOrdId,
 }
 
 /// The new values that a validated replace gives an order.
@@ -99,9 +108,14 @@ impl Exchange {
                 self.cancel_resting(slot, CancelReason::Requested, request, context);
             }
             Err(reason) => {
-                let named = (command.instrument, request, command.orig_cl_ord_id);
+                let rejected = RejectedRequest {
+                    response_to: ResponseTo::Cancel,
+                    instrument: command.instrument,
+                    request,
+                    orig_cl_ord_id: command.orig_cl_ord_id,
+                };
                 let text = refused.map(|refused| refused.text);
-                self.reject_request(session, &target, (ResponseTo::Cancel, reason, text), named, context);
+                self.reject_request(session, &target, &rejected, reason, text, context);
             }
         }
     }
@@ -138,15 +152,10 @@ impl Exchange {
         let (slot, change) = match found {
             Ok(found) => found,
             Err(reason) => {
-                let named = (instrument, request, orig_cl_ord_id);
+                let rejected =
+                    RejectedRequest { response_to: ResponseTo::Replace, instrument, request, orig_cl_ord_id };
                 let text = refused.map(|refused| refused.text);
-                return self.reject_request(
-                    session,
-                    &target,
-                    (ResponseTo::Replace, reason, text),
-                    named,
-                    context,
-                );
+                return self.reject_request(session, &target, &rejected, reason, text, context);
             }
         };
         let market = self.instruments.existing(instrument).market;
@@ -158,7 +167,7 @@ impl Exchange {
         // A replace restates the whole order, so its attachments supersede the old ones.
         let echo = self.request_attachments(orig_cl_ord_id, order_echo, context);
         self.echoes.release(std::mem::replace(&mut self.orders.record_mut(slot).echo, echo));
-        let (addressee, subject) = ((session, echo), self.orders.order(slot).subject());
+        let (addressee, subject) = (Addressee { session, echo }, self.orders.order(slot).subject());
         if change.leaves == Qty(0) {
             let mut order = self.remove_order(slot);
             self.accounts.close_order(&market, order.exposure(), order.leaves());
@@ -261,9 +270,9 @@ impl Exchange {
             Some(order) if order.is_quote() && self.rules.finds_quotes_by_entry() => {
                 let quote = self.session_orders.quote(described);
                 let quote = self.quote_target(quote.filter(|slot| self.orders.record(*slot).id() == order));
-                quote.unwrap_or_else(|| self.numbered_target(session, (orig, target), order))
+                quote.unwrap_or_else(|| self.numbered_target(session, orig, target, order))
             }
-            Some(order) => self.numbered_target(session, (orig, target), order),
+            Some(order) => self.numbered_target(session, orig, target, order),
             None if target.order == OrderId(0) => {
                 self.quote_target(self.find_quote(described, orig)).unwrap_or(target)
             }
@@ -282,12 +291,7 @@ impl Exchange {
     /// Resolves a request that also carries an OrderID. OrderID and OrigClOrdID must refer to the same order,
     /// unless OrigClOrdID is the conventional placeholder `NONE`.
     #[inline(never)]
-    fn numbered_target(
-        &self,
-        session: SessionId,
-        (orig, named): (ClOrdId, Target),
-        order: OrderId,
-    ) -> Target {
+    fn numbered_target(&self, session: SessionId, orig: ClOrdId, named: Target, order: OrderId) -> Target {
         if named.order == OrderId(0) && orig.as_bytes() == b"NONE" {
             let found = self
                 .session_orders
@@ -459,9 +463,9 @@ impl Exchange {
         let number = order.view.account;
         let opened = (number >= FIRST_ACCOUNT).then(|| self.opened_trader(number, market)).flatten();
         if let Some(account) = self.accounts.account(number).or(opened.as_ref()) {
-            self.check_permission(market, (number, account), holding, &request)?;
+            self.check_permission(market, number, account, holding, &request)?;
             if holding.is_some() {
-                self.check_risk_limits(market, (number, account), holding, &request)?;
+                self.check_risk_limits(market, number, account, holding, &request)?;
             }
         }
         if market.is_funded() {
@@ -505,18 +509,18 @@ impl Exchange {
         }
     }
 
-    /// Sends `CancelRejected`. `text` is the gateway's explanation if it found the request invalid. `named`
-    /// holds the request's instrument, ClOrdID and OrigClOrdID.
+    /// Sends `CancelRejected`. `text` is the gateway's explanation if it found the request invalid.
     #[inline(never)]
     fn reject_request(
         &mut self,
         session: SessionId,
         target: &Target,
-        (response_to, reason, text): (ResponseTo, RejectReason, Option<RefusalText>),
-        named: (InstrumentId, ClOrdId, ClOrdId),
+        rejected: &RejectedRequest,
+        reason: RejectReason,
+        text: Option<RefusalText>,
         context: &mut CommandContext<'_>,
     ) {
-        let (instrument, request, orig_cl_ord_id) = named;
+        let RejectedRequest { response_to, instrument, request, orig_cl_ord_id } = *rejected;
         let orig_cl_ord_id = target.cl_ord_id.unwrap_or(orig_cl_ord_id);
         let body = CancelRejected {
             order: target.order,
@@ -531,8 +535,10 @@ impl Exchange {
         let order = target.slot.map_or(EchoId::NONE, |slot| self.orders.record(slot).echo);
         let echo = self.request_attachments(orig_cl_ord_id, order, context);
         match text {
-            Some(extension) => self.report_order(context, (session, echo), &Extended { body, extension }),
-            None => self.report_order(context, (session, echo), &body),
+            Some(extension) => {
+                self.report_order(context, Addressee { session, echo }, &Extended { body, extension })
+            }
+            None => self.report_order(context, Addressee { session, echo }, &body),
         }
         self.echoes.release(echo);
     }

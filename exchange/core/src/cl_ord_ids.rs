@@ -485,7 +485,7 @@ impl ClOrdIdIndex {
         used_at: Seq,
     ) -> ClOrdIdRef {
         assert!(self.len() < self.limit, "the caller has checked that there is room for a ClOrdID");
-        self.insert_at(Vacancy::anywhere(key.hash), (key.session, &key.cl_ord_id), order, state, used_at)
+        self.insert_at(Vacancy::anywhere(key.hash), key.session, &key.cl_ord_id, order, state, used_at)
     }
 
     /// Inserts a ClOrdID at the position that [`ClOrdIdIndex::vacancy`] returned.
@@ -493,7 +493,8 @@ impl ClOrdIdIndex {
     pub(crate) fn insert_at(
         &mut self,
         vacancy: Vacancy,
-        (session, cl_ord_id): (SessionId, &ClOrdId),
+        session: SessionId,
+        cl_ord_id: &ClOrdId,
         order: OrderId,
         state: ClOrdIdState,
         used_at: Seq,

@@ -5,6 +5,7 @@ use crate::cl_ord_ids::{ClOrdIdState, ClosedOrder, FilledAmount};
 use crate::debts::report_debts;
 use crate::exchange::{CommandContext, Exchange};
 use crate::forgetting::KnownOrder;
+use crate::orders::{Addressee, Subject};
 use crate::phases::refuse_command;
 use crate::trades::{Trade, TradeParty};
 use wire::command::{BustTrade, CorrectTrade, Side};
@@ -40,21 +41,21 @@ impl Exchange {
         };
         self.trades.find(trade).expect("it was found").busted = is.busted;
         for side in [Side::Buy, Side::Sell] {
-            let addressee = (was.party(side).session, was.party(side).echo);
+            let addressee = Addressee { session: was.party(side).session, echo: was.party(side).echo };
             let mut trade = was.report_of(side);
             if self.rules.corrections_change_the_orders() {
                 let extension = self.change_execution(&was, &mut trade, (Price(0), Qty(0)));
                 self.report_change(
                     context,
                     addressee,
-                    (trade.account, trade.instrument),
+                    Subject { account: trade.account, instrument: trade.instrument },
                     &Extended { body: TradeBusted { trade, act }, extension },
                 );
             } else {
                 self.report_change(
                     context,
                     addressee,
-                    (trade.account, trade.instrument),
+                    Subject { account: trade.account, instrument: trade.instrument },
                     &TradeBusted { trade, act },
                 );
             }
@@ -82,7 +83,7 @@ impl Exchange {
             return;
         };
         for side in [Side::Buy, Side::Sell] {
-            let addressee = (is.party(side).session, is.party(side).echo);
+            let addressee = Addressee { session: is.party(side).session, echo: is.party(side).echo };
             let mut trade = is.report_of(side);
             if self.rules.corrections_change_the_orders() {
                 let extension = self.change_execution(&was, &mut trade, (price, qty));
@@ -91,14 +92,14 @@ impl Exchange {
                 self.report_change(
                     context,
                     addressee,
-                    (trade.account, trade.instrument),
+                    Subject { account: trade.account, instrument: trade.instrument },
                     &Extended { body: TradeCorrected { trade, act }, extension },
                 );
             } else {
                 self.report_change(
                     context,
                     addressee,
-                    (trade.account, trade.instrument),
+                    Subject { account: trade.account, instrument: trade.instrument },
                     &TradeCorrected { trade, act },
                 );
             }
@@ -150,12 +151,9 @@ impl Exchange {
     /// Reverses both sides of a trade (`undo`) or settles them again. Returns the fees of buyer and seller.
     fn rebook(&mut self, trade: &Trade, undo: bool) -> (wire::Money, wire::Money) {
         let market = self.instruments.existing(trade.instrument).market;
-        let price_qty = (trade.price, trade.qty);
         let Trade { buyer, seller, .. } = trade;
-        let bought =
-            self.accounts.rebook_fill(&market, buyer.holding, Side::Buy, price_qty, buyer.rate, undo);
-        let sold =
-            self.accounts.rebook_fill(&market, seller.holding, Side::Sell, price_qty, seller.rate, undo);
+        let bought = self.accounts.rebook_fill(&market, buyer, Side::Buy, trade.price, trade.qty, undo);
+        let sold = self.accounts.rebook_fill(&market, seller, Side::Sell, trade.price, trade.qty, undo);
         (bought, sold)
     }
 

@@ -99,7 +99,8 @@ impl Exchange {
     /// may trade. Otherwise the customer could evade them by opening another account.
     pub(crate) fn default_limits(
         &self,
-        (account, owner): (AccountId, ParticipantId),
+        account: AccountId,
+        owner: ParticipantId,
         instrument: InstrumentId,
     ) -> (RiskLimits, bool) {
         let all = &self.customers.limits;

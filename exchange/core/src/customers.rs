@@ -46,10 +46,10 @@ impl Exchange {
             Ok(participant) => participant,
             Err(reason) => return refuse_extra(ExtraCommandKind::CreateCustomer, reason, context),
         };
-        self.make_room_for((EngineLimit::Participants, participant.0), MAX_PARTICIPANTS, act, context);
+        self.make_room_for(EngineLimit::Participants, participant.0, MAX_PARTICIPANTS, act, context);
         if self.rules.isolates_customers() {
             let needed = HOLDINGS_PER_CUSTOMER * (participant.0 - FIRST_CREATED + 1);
-            self.make_room_for((EngineLimit::Holdings, needed), MAX_HOLDINGS, act, context);
+            self.make_room_for(EngineLimit::Holdings, needed, MAX_HOLDINGS, act, context);
         }
         self.accounts.define_participant(participant).expect("the number is free and below the limit");
         context.events.announce(&ParticipantDefined { participant, reserved: [0; 4], name });
@@ -167,7 +167,7 @@ impl Exchange {
         }
         drop(sessions);
         let session = SessionId(next_number(self.sessions.used(), MAX_SESSIONS)?);
-        self.make_room_for((EngineLimit::Sessions, session.0), MAX_SESSIONS, act, context);
+        self.make_room_for(EngineLimit::Sessions, session.0, MAX_SESSIONS, act, context);
         self.sessions.assign(session, participant, None);
         self.sessions.name(session, comp_id)?;
         context.events.announce(&SessionAssigned { session, participant });

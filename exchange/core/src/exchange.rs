@@ -9,7 +9,7 @@ use crate::accounts::Accounts;
 use crate::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
 use crate::customer_terms::CustomerSettings;
 use crate::disconnects::Disconnects;
-use crate::echoes::{EchoId, Echoes, StringSource};
+use crate::echoes::{Echoes, StringSource};
 use crate::expiry::{Expiries, Expiry, Timer};
 use crate::forgetting;
 use crate::instruments::{Instruments, MatchingTerms};
@@ -19,7 +19,7 @@ use crate::lookahead::Lookahead;
 use crate::machine::{Sequenced, StateMachine, UnknownRules};
 use crate::name_prefixes::NamePrefixes;
 use crate::open_orders::{OpenOrders, OrderRecord};
-use crate::orders::{LadderKind, Order, SessionOrders};
+use crate::orders::{Addressee, LadderKind, Order, SessionOrders};
 use crate::phases::{refuse_command, refuse_extra};
 use crate::proposals::Proposals;
 use crate::protection::Protections;
@@ -249,7 +249,7 @@ impl Exchange {
     pub(crate) fn report_order<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
-        (session, echo): (SessionId, EchoId),
+        Addressee { session, echo }: Addressee,
         body: &B,
     ) {
         self.sessions.report_with(context.events, session, body, self.echoes.get(echo));
@@ -260,12 +260,12 @@ impl Exchange {
     pub(crate) fn report_order_with<B: EventBody, const N: usize>(
         &mut self,
         context: &mut CommandContext<'_>,
-        (session, echo): (SessionId, EchoId),
+        Addressee { session, echo }: Addressee,
         keys: [ClOrdId; N],
         body: &B,
     ) {
         let echo = self.echoes.with_strings(echo, keys, StringSource::Command(context.attachments));
-        self.report_order(context, (session, echo), body);
+        self.report_order(context, Addressee { session, echo }, body);
         self.echoes.release(echo);
     }
 
@@ -354,7 +354,7 @@ impl Exchange {
         if command.reset == ResetSeqNums::Yes && context.attachments.value::<Renumber>().is_some() {
             self.sessions.renumber(session);
         }
-        if self.sessions.log_on(command, owner, (self.rules, context.timestamp), context.events) {
+        if self.sessions.log_on(command, owner, self.rules, context.timestamp, context.events) {
             self.disconnects.log_on(session, command.cancel, !too_low);
             let body = SessionOpened {
                 gateway: owner.gateway,
@@ -558,7 +558,7 @@ impl Exchange {
             | Command::ResolveHold(&ResolveHold { session, client_seq, .. })
             | Command::SendMoney(&SendMoney { session, client_seq, .. })
             | Command::ResolveSent(&ResolveSent { session, client_seq, .. }) => {
-                self.execute_ledger_command((session, client_seq), &input.command, ledger_id, context);
+                self.execute_ledger_command(session, client_seq, &input.command, ledger_id, context);
             }
             Command::TransferLegs(command) => self.execute_legs_command(command, ledger_id, context),
             Command::SetAccountStatus(command) => self.set_account_status(command, context),
@@ -582,7 +582,8 @@ impl Exchange {
     /// Runs a settings command (rules version 7), then emits a generic acknowledgement or a rejection.
     fn execute_settings<B: ExtraCommandBody>(
         &mut self,
-        (command, act): (&B, OperatorAction),
+        command: &B,
+        act: OperatorAction,
         context: &mut CommandContext<'_>,
         execute: impl FnOnce(&mut Self, &B) -> Result<(), RejectReason>,
     ) {
@@ -690,18 +691,16 @@ impl StateMachine for Exchange {
             }
             _ if !self.take_approval(context) => refuse_extra(command.kind(), RejectReason::TooLate, context),
             ExtraCommand::Propose(body) => {
-                self.execute_settings((body, body.act), context, |exchange, body| {
-                    exchange.propose(body, now)
-                });
+                self.execute_settings(body, body.act, context, |exchange, body| exchange.propose(body, now));
             }
             ExtraCommand::WithdrawProposal(body) => {
-                self.execute_settings((body, body.act), context, Self::withdraw_proposal);
+                self.execute_settings(body, body.act, context, Self::withdraw_proposal);
             }
             ExtraCommand::SetCustomerTerms(body) => {
-                self.execute_settings((body, body.act), context, Self::set_customer_terms);
+                self.execute_settings(body, body.act, context, Self::set_customer_terms);
             }
             ExtraCommand::SetCustomerLimits(body) => {
-                self.execute_settings((body, body.act), context, Self::set_customer_limits);
+                self.execute_settings(body, body.act, context, Self::set_customer_limits);
             }
             ExtraCommand::SetReference(command) => self.set_reference(command, context),
             ExtraCommand::SetLedgerRights(command) => self.set_ledger_rights(command, context),

@@ -77,7 +77,7 @@ impl Exchange {
         let Some((session, client_seq)) = sender_of(command).filter(|_| is_late) else { return false };
         let is_logged_on = self.sessions.accept_message(session, context.sender, client_seq);
         let reason = if is_logged_on { RejectReason::IdUnchecked } else { RejectReason::NotLoggedOn };
-        self.reject_unread(command, (session, reason), context.attachments, context.events);
+        self.reject_unread(command, session, reason, context.attachments, context.events);
         true
     }
 

@@ -264,7 +264,7 @@ impl Exchange {
             self.sessions.act_for(Some((owner, agent)));
             return true;
         };
-        self.reject_unread(command, (agent, reason), context.attachments, context.events);
+        self.reject_unread(command, agent, reason, context.attachments, context.events);
         false
     }
 }

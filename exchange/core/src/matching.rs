@@ -12,7 +12,7 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::market_orders::{Taker, cost};
 use crate::new_order::Arrival;
-use crate::orders::{LadderKind, Order, accepts};
+use crate::orders::{LadderKind, Order, Subject, accepts};
 use crate::prices::DatedPrice;
 use crate::trades::{Trade, TradeParty};
 use book::Slot;
@@ -123,7 +123,12 @@ impl Exchange {
         // Release the reservation now, so that `Triggered` reports the new balances. The order may go on to
         // rest without any further event.
         self.release_estimate(order, market);
-        self.report_change(context, order.addressee(), (order.view.account, market.id), &triggered);
+        self.report_change(
+            context,
+            order.addressee(),
+            Subject { account: order.view.account, instrument: market.id },
+            &triggered,
+        );
     }
 
     /// Starts a volatility interruption. The incoming order's remainder joins the auction if it may rest, and
@@ -222,7 +227,7 @@ impl Exchange {
                 }
                 let qty = self.orders.shown(slot).min(wanted);
                 let plainly = if is_plain {
-                    self.match_plainly::<BUYS>(taker, slot, (price, qty), market, context.events)
+                    self.match_plainly::<BUYS>(taker, slot, price, qty, market, context.events)
                 } else {
                     None
                 };
@@ -244,7 +249,7 @@ impl Exchange {
                         continue;
                     }
                 }
-                self.match_level(taker, (price, wanted.min(taker.leaves())), market, context);
+                self.match_level(taker, price, wanted.min(taker.leaves()), market, context);
             }
             traded = Some((traded.map_or(price, |(first, _)| first), price));
         }
@@ -296,7 +301,8 @@ impl Exchange {
     fn match_level(
         &mut self,
         taker: &mut Order,
-        (price, wanted): (Price, Qty),
+        price: Price,
+        wanted: Qty,
         market: &MatchingTerms,
         context: &mut CommandContext<'_>,
     ) {
@@ -382,7 +388,7 @@ impl Exchange {
         let before = taker.leaves();
         taker.fill(price, qty);
         let rate = taker.fees.taker;
-        let fee = self.accounts.settle_fill(market, taker.exposure(), before, (price, qty), rate);
+        let fee = self.accounts.settle_fill(market, taker.exposure(), before, price, qty, rate);
         let side = MatchSide { contra: maker.order, liquidity: Liquidity::Taker, rate };
         let taken = self.party(taker, rate, fee, context);
         self.echoes.share(taker.echo);
@@ -422,8 +428,7 @@ impl Exchange {
         order.fill(matched.price, matched.qty);
         self.orders.record_mut(slot).set_filled(&order.view);
         let exposure = order.exposure();
-        let fee =
-            self.accounts.settle_fill(market, exposure, before, (matched.price, matched.qty), side.rate);
+        let fee = self.accounts.settle_fill(market, exposure, before, matched.price, matched.qty, side.rate);
         let party = self.party(&order, side.rate, fee, context);
         let report = fill_report(&order, matched, side, fee);
         self.report_change(context, order.addressee(), order.subject(), &report);
@@ -556,7 +561,12 @@ impl Exchange {
         let order = self.orders.order(slot);
         let (addressee, exposure, view) = (order.addressee(), order.exposure(), order.view);
         self.accounts.change_open_qty(market, exposure, before, Qty(before.0 - by.0));
-        self.report_change(context, addressee, (view.account, market.id), &Restated { order: view });
+        self.report_change(
+            context,
+            addressee,
+            Subject { account: view.account, instrument: market.id },
+            &Restated { order: view },
+        );
     }
 
     /// Applies self-trade prevention, in time priority, to every order on the best level that belongs to the

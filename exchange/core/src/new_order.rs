@@ -254,7 +254,7 @@ impl Exchange {
         if rests && self.rules.shares_order_capacity() {
             self.check_share(session, participant)?;
         }
-        let found = self.check_room(&market, (number, participant), rests)?;
+        let found = self.check_room(&market, number, participant, rests)?;
         let opened;
         let account = if number < FIRST_ACCOUNT {
             self.accounts.account(number)
@@ -281,9 +281,9 @@ impl Exchange {
         let request = RiskRequest { side, qty, value, open: qty, before: None };
         let mut money = 0;
         if let Some(account) = account {
-            self.check_permission(&market, (number, account), found, &request)?;
+            self.check_permission(&market, number, account, found, &request)?;
             if requires_account {
-                self.check_risk_limits(&market, (number, account), found, &request)?;
+                self.check_risk_limits(&market, number, account, found, &request)?;
             }
             if market.is_funded() {
                 match side {
@@ -328,7 +328,8 @@ impl Exchange {
     fn check_room(
         &self,
         market: &MatchingTerms,
-        (account, participant): (AccountId, ParticipantId),
+        account: AccountId,
+        participant: ParticipantId,
         rests: bool,
     ) -> Result<Option<HoldingId>, RejectReason> {
         // Without eviction, one ClOrdID slot must stay free for each open order, so that it can be cancelled.
@@ -414,7 +415,8 @@ impl Exchange {
     pub(crate) fn check_permission(
         &self,
         market: &MatchingTerms,
-        (number, account): (AccountId, &Account),
+        number: AccountId,
+        account: &Account,
         holding: Option<HoldingId>,
         request: &RiskRequest,
     ) -> Result<(), RejectReason> {
@@ -442,7 +444,8 @@ impl Exchange {
     pub(crate) fn check_risk_limits(
         &self,
         market: &MatchingTerms,
-        (number, account): (AccountId, &Account),
+        number: AccountId,
+        account: &Account,
         holding: Option<HoldingId>,
         request: &RiskRequest,
     ) -> Result<(), RejectReason> {
@@ -522,7 +525,7 @@ impl Exchange {
         let body = Cancelled { order: order.view, request, reason, reserved: [0; 3] };
         let (addressee, subject) = (order.addressee(), order.subject());
         self.report_change(context, addressee, subject, &body);
-        self.echoes.release(addressee.1);
+        self.echoes.release(addressee.echo);
         self.session_orders.remove(slot, &mut self.orders);
         self.orders.vacate(slot);
     }

@@ -9,10 +9,11 @@ use crate::echoes::EchoId;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::ledger::FIRST_ACCOUNT;
+use crate::orders::{Addressee, Subject};
 use wire::command::{AccountStatus, Overdraft, Permission, RiskLimits};
 use wire::event::RejectReason;
 use wire::market::Balances;
-use wire::{AccountId, EventBody, InstrumentId, ParticipantId, SessionId};
+use wire::{AccountId, EventBody, InstrumentId, ParticipantId};
 
 impl Exchange {
     /// Builds a temporary `Account` for an opened account, for the order checks. Returns `None` if the
@@ -26,7 +27,7 @@ impl Exchange {
         // Accounts with balance bounds and moved accounts may not trade. Fills cannot be rejected, so they
         // could breach the bounds, and their proceeds would not be forwarded.
         let has_bounds = |currency| self.ledger.settings.bounds.contains_key(&(number, currency));
-        let (defaults, fits_defaults) = self.default_limits((number, terms.participant), market.id);
+        let (defaults, fits_defaults) = self.default_limits(number, terms.participant, market.id);
         let may_trade = (terms.status, terms.overdraft) == (AccountStatus::Open, Overdraft::Refused)
             && !market.currencies().any(has_bounds)
             && (rights.is_some() || !is_limited && fits_defaults);
@@ -101,15 +102,15 @@ impl Exchange {
     pub(crate) fn report_change<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
-        addressee: (SessionId, EchoId),
-        (account, instrument): (AccountId, InstrumentId),
+        addressee: Addressee,
+        Subject { account, instrument }: Subject,
         body: &B,
     ) {
         if account < FIRST_ACCOUNT {
             return self.report_order(context, addressee, body);
         }
-        let echo = self.with_balances(addressee.1, account, instrument);
-        self.report_order(context, (addressee.0, echo), body);
+        let echo = self.with_balances(addressee.echo, account, instrument);
+        self.report_order(context, Addressee { session: addressee.session, echo }, body);
         self.echoes.release(echo);
     }
 

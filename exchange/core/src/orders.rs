@@ -26,6 +26,20 @@ pub(crate) fn accepts(side: Side, limit: Price, price: Price) -> bool {
     }
 }
 
+/// The session that receives a report, and the attachments that the report echoes.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Addressee {
+    pub(crate) session: SessionId,
+    pub(crate) echo: EchoId,
+}
+
+/// The account and instrument that a report is about. They determine which balances it carries.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Subject {
+    pub(crate) account: AccountId,
+    pub(crate) instrument: InstrumentId,
+}
+
 /// Which of its instrument's ladders an order belongs on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum LadderKind {
@@ -101,13 +115,13 @@ impl Order {
     }
 
     /// The session that receives the order's reports, and the attachments that they echo.
-    pub(crate) fn addressee(&self) -> (SessionId, EchoId) {
-        (self.session, self.echo)
+    pub(crate) fn addressee(&self) -> Addressee {
+        Addressee { session: self.session, echo: self.echo }
     }
 
     /// The order's account and instrument.
-    pub(crate) fn subject(&self) -> (AccountId, InstrumentId) {
-        (self.view.account, self.instrument())
+    pub(crate) fn subject(&self) -> Subject {
+        Subject { account: self.view.account, instrument: self.instrument() }
     }
 
     pub(crate) fn terms(&self) -> &Terms {

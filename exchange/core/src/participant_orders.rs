@@ -111,7 +111,8 @@ impl Exchange {
     /// Reports all open orders of a session's participant to that session, and returns their count.
     pub(crate) fn list_for_participant(
         &mut self,
-        (session, request): (SessionId, ClOrdId),
+        session: SessionId,
+        request: ClOrdId,
         context: &mut CommandContext<'_>,
     ) -> u32 {
         let participant = self.sessions.participant(session);

@@ -73,6 +73,6 @@ impl Exchange {
             AttachmentBuffer::of(&QuoteAnswer { status: QuoteStatus::Pulled, reason: 0, is_unwanted: false });
         cause.iter().for_each(|cause| notice.add(cause));
         let count = quotes.len() as u32; // open orders are counted in 32 bits
-        self.report_quotes(context, (session, ClOrdId::default()), count, notice.get());
+        self.report_quotes(context, session, ClOrdId::default(), count, notice.get());
     }
 }

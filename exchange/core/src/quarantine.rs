@@ -27,7 +27,7 @@ impl Exchange {
             let sender = attached.value().map_or(session, |Agent(agent)| agent);
             // Record the MsgSeqNum, so that the skipped request does not look like a sequence gap.
             self.sessions.accept_message(sender, from, client_seq);
-            return self.reject_unread(&input.command, (sender, REASON), attached, events);
+            return self.reject_unread(&input.command, sender, REASON, attached, events);
         }
         match input.command {
             // The session keeps its current owner until a later logon takes it over.

@@ -6,7 +6,7 @@ use crate::echoes::EchoId;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::new_order::{Arrival, new_view};
-use crate::orders::QuoteKey;
+use crate::orders::{Addressee, QuoteKey};
 use book::Slot;
 use wire::attachment::Attachment;
 use wire::command::{MassScope, Side, Terms};
@@ -46,7 +46,7 @@ impl Exchange {
         attached.set(context.attachments.returned());
         attached.add(&QuoteAnswer { status, reason, is_unwanted: command.is_quiet && is_done });
         attached.add_bytes(AttachmentKind::RejectedEntries, outcome.rejected.as_bytes());
-        self.report_quotes(context, (session, command.id), outcome.cancelled, attached.get());
+        self.report_quotes(context, session, command.id, outcome.cancelled, attached.get());
         self.scratch.attached = attached;
     }
 
@@ -55,7 +55,8 @@ impl Exchange {
     pub(crate) fn report_quotes(
         &mut self,
         context: &mut CommandContext<'_>,
-        (session, request): (SessionId, ClOrdId),
+        session: SessionId,
+        request: ClOrdId,
         count: u32,
         attached: Attachments<'_>,
     ) {
@@ -217,7 +218,12 @@ impl Exchange {
         );
         let mut order = self.open_order(&key, view, echo, &admission, context.seq);
         let unreported = self.unreported(echo);
-        self.report_change(context, (session, unreported), order.subject(), &Accepted { order: view });
+        self.report_change(
+            context,
+            Addressee { session, echo: unreported },
+            order.subject(),
+            &Accepted { order: view },
+        );
         self.echoes.release(unreported);
         if self.rules.quotes_share_corridors() {
             context.corridor = self.first_corridor(&admission.market, side, context);

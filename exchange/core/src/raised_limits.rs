@@ -43,7 +43,8 @@ impl Exchange {
     /// warning that operators get for a nearly full limit.
     pub(crate) fn make_room_for(
         &mut self,
-        (limit, number): (EngineLimit, u32),
+        limit: EngineLimit,
+        number: u32,
         most: u32,
         act: OperatorAction,
         context: &mut CommandContext<'_>,

@@ -38,7 +38,8 @@ impl Exchange {
     pub(crate) fn reject_unread(
         &mut self,
         command: &Command<'_>,
-        (to, reason): (SessionId, RejectReason),
+        to: SessionId,
+        reason: RejectReason,
         attached: Attachments<'_>,
         events: &mut EventSink,
     ) {

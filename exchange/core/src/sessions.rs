@@ -96,7 +96,8 @@ impl Session {
     /// which consumed a number.
     fn begin_delivery(
         &mut self,
-        (logon, rules): (&SessionLogon, Rules),
+        logon: &SessionLogon,
+        rules: Rules,
         taken_over: bool,
         expected: u32,
     ) -> DeliveryState {
@@ -268,7 +269,8 @@ impl Sessions {
         &mut self,
         command: &SessionLogon,
         owner: Owner,
-        (rules, now): (Rules, Nanos),
+        rules: Rules,
+        now: Nanos,
         events: &mut EventSink,
     ) -> bool {
         let SessionLogon { session, client_seq, reset, numbers, .. } = *command;
@@ -304,7 +306,7 @@ impl Sessions {
         // Do not advance past a sequence gap: the gateway will ask the client to resend the missing messages.
         entry.next_client_seq = if client_seq == expected { next } else { expected };
         let taken_over = before.is_some_and(|before| before != owner);
-        let mut delivery = entry.begin_delivery((command, rules), taken_over, expected);
+        let mut delivery = entry.begin_delivery(command, rules, taken_over, expected);
         // We reset the sequence numbers but the client did not. Mark its earlier messages as orphaned, so
         // that they are not executed as new if it resends them.
         if now.is_some() && entry.numbers_began != Nanos(0) && expected == 1 && client_seq > 1 {
@@ -492,7 +494,8 @@ impl Sessions {
     pub(crate) fn report_compactly(
         &mut self,
         events: &mut EventSink,
-        (session, begins_request): (SessionId, bool),
+        session: SessionId,
+        begins_request: bool,
         body: &MoneyTransferred,
         step: Step,
     ) {
@@ -609,7 +612,7 @@ mod tests {
     ) -> bool {
         let numbers = SequenceNumberRequest::Unasked;
         let command = SessionLogon { session, client_seq, reset, numbers, cancel: Default::default() };
-        sessions.log_on(&command, owner, (crate::RULES, Nanos(0)), &mut EventSink::with_capacity(1))
+        sessions.log_on(&command, owner, crate::RULES, Nanos(0), &mut EventSink::with_capacity(1))
     }
 
     #[test]

@@ -11,6 +11,7 @@ use crate::accounts::{Accounts, Holding, HoldingId};
 use crate::instruments::MatchingTerms;
 use crate::ledger::FIRST_ACCOUNT;
 use crate::orders::Order;
+use crate::trades::TradeParty;
 use wire::command::Side;
 use wire::event::RejectReason;
 use wire::market::Fees;
@@ -219,7 +220,8 @@ impl Accounts {
         market: &MatchingTerms,
         order: Exposure,
         before: Qty,
-        (price, qty): (Price, Qty),
+        price: Price,
+        qty: Qty,
         rate: i32,
     ) -> Money {
         if order.holding == HoldingId::NONE {
@@ -247,7 +249,7 @@ impl Accounts {
         let value = notional_value(market, price, qty);
         let fee = fee(value, rate);
         if market.has_base() {
-            self.deliver_base(market, (account, order.side), qty);
+            self.deliver_base(market, account, order.side, qty);
         }
         let cash = self.cash_mut(account, market.currency);
         match order.side {
@@ -267,12 +269,7 @@ impl Accounts {
 
     /// Moves the base asset of one side of a fill.
     #[inline(never)]
-    pub(crate) fn deliver_base(
-        &mut self,
-        market: &MatchingTerms,
-        (account, side): (AccountId, Side),
-        qty: Qty,
-    ) {
+    pub(crate) fn deliver_base(&mut self, market: &MatchingTerms, account: AccountId, side: Side, qty: Qty) {
         let (base, amount) = (self.cash_mut(account, market.base), market.base_amount(qty));
         match side {
             Side::Buy => base.available.0 += amount,
@@ -285,12 +282,13 @@ impl Accounts {
     pub(crate) fn rebook_fill(
         &mut self,
         market: &MatchingTerms,
-        holding: HoldingId,
+        party: &TradeParty,
         side: Side,
-        (price, qty): (Price, Qty),
-        rate: i32,
+        price: Price,
+        qty: Qty,
         undo: bool,
     ) -> Money {
+        let TradeParty { holding, rate, .. } = *party;
         if holding == HoldingId::NONE {
             return Money(0);
         }

@@ -11,7 +11,8 @@ use zerocopy::IntoBytes;
 #[inline(always)]
 pub(crate) fn emit_about<B: EventBody>(
     events: &mut EventSink,
-    (session, report): (SessionId, ReportSeq),
+    session: SessionId,
+    report: ReportSeq,
     view: &OrderView,
     body: impl FnOnce(OrderView) -> B,
 ) {

@@ -125,7 +125,7 @@ impl Exchange {
         let mut nth = 0;
         let count = self.check_mass_request(&own, client_seq, context).map(|()| {
             if scope == MassScope::Participant {
-                return self.list_for_participant((session, request), context);
+                return self.list_for_participant(session, request, context);
             }
             let report = |exchange: &mut Self, slot, total| {
                 nth += 1;

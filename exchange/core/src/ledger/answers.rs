@@ -207,7 +207,8 @@ impl Exchange {
     pub(super) fn answer_request<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
-        (request, answer): (&Request<'_>, Answer),
+        request: &Request<'_>,
+        answer: Answer,
         receiver: Option<AccountId>,
         body: &B,
         details: impl FnOnce(&mut AttachmentBuffer),
@@ -250,14 +251,14 @@ impl Exchange {
         let (id, kind) = (request.id(), request.operation.action.kind() as u8);
         let reserved = detail.map_or(0, |detail| detail as u8);
         let body = TransferRejected { id, kind, reason, leg, reserved, first };
-        let answer = (request, Answer::NotExecuted { uses_id });
+        let answer = Answer::NotExecuted { uses_id };
         match self.accounts.opened.name(moved_to) {
             Some(extension) => {
-                self.answer_request(context, answer, None, &Extended { body, extension }, |_| {});
+                self.answer_request(context, request, answer, None, &Extended { body, extension }, |_| {});
             }
             None => {
                 let names_hold = reason == RejectReason::UnknownHold && self.rules.names_unknown_holds();
-                self.answer_request(context, answer, None, &body, |attached| {
+                self.answer_request(context, request, answer, None, &body, |attached| {
                     if names_hold && uses_id && detail.is_none() {
                         add_action(attached, request.operation.action);
                     }
@@ -276,7 +277,7 @@ impl Exchange {
         };
         let amount = if amount == Money(0) { Money(received()) } else { amount };
         let body = TransferRepeated { id, kind: kind as u8, reserved: [0; 3], amount, first };
-        self.answer_request(context, (request, Answer::NotExecuted { uses_id: false }), None, &body, |_| {});
+        self.answer_request(context, request, Answer::NotExecuted { uses_id: false }, None, &body, |_| {});
     }
 }
 

@@ -58,7 +58,8 @@ impl Exchange {
         &mut self,
         account: AccountId,
         currency: CurrencyId,
-        (amount, is_fees): (i128, bool),
+        amount: i128,
+        is_fees: bool,
     ) -> Result<Cash, RejectReason> {
         let available = self.accounts.cash(account, currency).available.0;
         let lacks_place = self.accounts.opened.lacks_place(account, currency);

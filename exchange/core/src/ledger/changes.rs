@@ -59,6 +59,15 @@ impl Scratch {
     }
 }
 
+/// The money that a hold moves if it is posted in full.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Movement {
+    pub(super) debit: AccountId,
+    pub(super) credit: AccountId,
+    pub(super) currency: CurrencyId,
+    pub(super) amount: Money,
+}
+
 impl Exchange {
     pub(super) fn begin_chain(&mut self, context: &CommandContext<'_>) -> Savepoint {
         self.ledger.scratch.is_in_chain = true;
@@ -128,8 +137,7 @@ impl Exchange {
         &self,
         request: &Request<'_>,
         kind: HoldKind,
-        (debit, credit): (AccountId, AccountId),
-        (currency, amount): (CurrencyId, Money),
+        Movement { debit, credit, currency, amount }: Movement,
         first: Seq,
     ) -> Hold {
         Hold {

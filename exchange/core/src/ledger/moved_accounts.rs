@@ -22,20 +22,10 @@ use wire::{
 /// A credit that may need forwarding, with the request that caused it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Received {
-    account: AccountId,
-    currency: CurrencyId,
-    origin: Origin,
-    label: Label,
-}
-
-impl Received {
-    pub(super) fn new(
-        (participant, request, step): (ParticipantId, ClOrdId, ForwardStep),
-        (account, currency, amount): (AccountId, CurrencyId, Money),
-        label: Label,
-    ) -> Self {
-        Self { account, currency, origin: Origin { participant, request, step, amount }, label }
-    }
+    pub(super) account: AccountId,
+    pub(super) currency: CurrencyId,
+    pub(super) origin: Origin,
+    pub(super) label: Label,
 }
 
 impl Exchange {
@@ -61,8 +51,13 @@ impl Exchange {
             // repeating the move yields the same id.
             let moves = self.ledger.settings.moves.get(&(account, *currency)).map_or(1, |moves| moves + 1);
             let id = ClOrdId::new(moves.to_string().as_bytes()).expect("ten digits at the most");
-            let request = (ParticipantId(0), id, ForwardStep::Move);
-            let received = Received::new(request, (account, *currency, available), Label::default());
+            let origin = Origin {
+                participant: ParticipantId(0),
+                request: id,
+                step: ForwardStep::Move,
+                amount: available,
+            };
+            let received = Received { account, currency: *currency, origin, label: Label::default() };
             if self.forward(received, None, context) && self.rules.derives_forwarded_ids() {
                 self.ledger.settings.moves.insert((account, *currency), moves);
             }
@@ -124,15 +119,22 @@ impl Exchange {
     pub(super) fn forward_transfer(
         &mut self,
         request: &Request<'_>,
-        money: (AccountId, CurrencyId, Money),
+        account: AccountId,
+        currency: CurrencyId,
+        amount: Money,
         label: Label,
         context: &mut CommandContext<'_>,
     ) {
         if self.ledger.moved.is_empty() {
             return;
         }
-        let received =
-            Received::new((request.participant, request.id(), ForwardStep::Transfer), money, label);
+        let origin = Origin {
+            participant: request.participant,
+            request: request.id(),
+            step: ForwardStep::Transfer,
+            amount,
+        };
+        let received = Received { account, currency, origin, label };
         // A credit from another cluster needs no copy of the original request, because that cluster can
         // resend it.
         let is_credit =

@@ -6,7 +6,7 @@ use crate::accounts::Cash;
 use crate::exchange::{CommandContext, Exchange};
 use crate::phases::{refuse_command, refuse_extra};
 use twox_hash::XxHash3_64;
-use wire::batch::{ForwardStep, Label, LedgerRights, MovementId, NamedAccount};
+use wire::batch::{ForwardStep, Label, LedgerRights, MovementId, NamedAccount, Origin};
 use wire::command::{AccountStatus, MoveMoney, OperatorAction, Overdraft, SetAccountStatus, Transfer};
 use wire::event::{AccountStatusChanged, MoneyMoved, RejectReason, VerificationChanged};
 use wire::extra::SetLedgerRights;
@@ -44,9 +44,9 @@ impl Exchange {
             None if self.accounts.currency(currency).is_none() => Err(RejectReason::UnknownCurrency),
             None if amount <= Money(0) => Err(RejectReason::OutOfRange),
             None if direction == Transfer::Deposit => {
-                self.move_money_of(account, currency, (amount.0, is_fees))
+                self.move_money_of(account, currency, amount.0, is_fees)
             }
-            None => self.move_money_of(account, currency, (-amount.0, is_fees)),
+            None => self.move_money_of(account, currency, -amount.0, is_fees),
         };
         let Cash { available, withheld } = match done {
             Ok(cash) => cash,
@@ -65,12 +65,10 @@ impl Exchange {
             // restores.
             let unique =
                 || ClOrdId::new(format!("{:x}", context.chain.0).as_bytes()).expect("16 digits at the most");
-            let request = (ParticipantId(0), id.map_or_else(unique, |id| id.id), ForwardStep::Deposit);
-            self.forward(
-                Received::new(request, (account, currency, amount), Label::default()),
-                None,
-                context,
-            );
+            let request = id.map_or_else(unique, |id| id.id);
+            let origin =
+                Origin { participant: ParticipantId(0), request, step: ForwardStep::Deposit, amount };
+            self.forward(Received { account, currency, origin, label: Label::default() }, None, context);
         }
     }
 

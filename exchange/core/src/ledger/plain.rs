@@ -37,7 +37,8 @@ impl Exchange {
     pub(super) fn transfer_plainly(
         &mut self,
         sender: &Sender,
-        (operation, number): (&Operation<'_>, u8),
+        operation: &Operation<'_>,
+        number: u8,
         found: &Found,
         context: &mut CommandContext<'_>,
     ) -> Option<()> {
@@ -92,7 +93,8 @@ impl Exchange {
         if sender.is_compact {
             self.sessions.report_compactly(
                 context.events,
-                (sender.session, operation.begins_request),
+                sender.session,
+                operation.begins_request,
                 &body(),
                 step,
             );

@@ -41,14 +41,15 @@ impl Exchange {
     /// Executes a command that carries a single ledger request.
     pub(crate) fn execute_ledger_command(
         &mut self,
-        (session, client_seq): (SessionId, u32),
+        session: SessionId,
+        client_seq: u32,
         command: &Command<'_>,
         check: Option<LedgerIdCheck>,
         context: &mut CommandContext<'_>,
     ) {
         let action = Action::of_command(command).expect("the caller passes commands that are operations");
         let operation = Operation::new(action, Attachments::NONE);
-        self.execute_alone((session, client_seq), operation, || operation.fingerprint(), check, context);
+        self.execute_alone(session, client_seq, operation, || operation.fingerprint(), check, context);
     }
 
     /// Executes a multi-leg transfer command by converting it to the equivalent batch operation.
@@ -68,13 +69,14 @@ impl Exchange {
         attached.add_bytes(AttachmentKind::Legs, legs.get(..count.into()).unwrap_or_default().as_bytes());
         let body = Legs { id, currency, code: 0, reference: [0; 16] };
         let operation = Operation::new(Action::Legs(&body), attached.get());
-        self.execute_alone((session, client_seq), operation, || command.fingerprint(), check, context);
+        self.execute_alone(session, client_seq, operation, || command.fingerprint(), check, context);
         self.ledger.scratch.legs = attached;
     }
 
     fn execute_alone(
         &mut self,
-        (session, client_seq): (SessionId, u32),
+        session: SessionId,
+        client_seq: u32,
         operation: Operation<'_>,
         fingerprint: impl FnOnce() -> u64,
         check: Option<LedgerIdCheck>,
@@ -87,12 +89,12 @@ impl Exchange {
             && self.may_transfer_plainly(sender, context)
         {
             let found = self.ledger.find_transfer(&self.accounts.opened, sender.participant, transfer);
-            if self.transfer_plainly(&sender, (&operation, 1), &found, context).is_some() {
+            if self.transfer_plainly(&sender, &operation, 1, &found, context).is_some() {
                 return;
             }
         }
         let request = Request::new(sender, operation, fingerprint(), 1, context.events.outbound());
-        self.execute_chain(&Some(request).into_iter(), (refused.map(Refusal::from), false), context);
+        self.execute_chain(&Some(request).into_iter(), refused.map(Refusal::from), false, context);
         self.drop_unused_strings();
     }
 
@@ -127,14 +129,14 @@ impl Exchange {
             if may_be_plain
                 && !is_stopped
                 && self
-                    .transfer_plainly(&sender, (&chain[0], before + 1), &found[usize::from(before)], context)
+                    .transfer_plainly(&sender, &chain[0], before + 1, &found[usize::from(before)], context)
                     .is_some()
             {
                 before += 1;
                 continue;
             }
             let (sender, refused) = if chain.iter().any(|operation| operation.acts_for().is_some()) {
-                self.admit_key((sender, refused), chain, context.timestamp)
+                self.admit_key(sender, refused, chain, context.timestamp)
             } else {
                 (sender, refused.map(Refusal::from))
             };
@@ -143,9 +145,9 @@ impl Exchange {
                 Request::new(sender, *operation, fingerprints.at(at.into()), before + at + 1, start)
             });
             let refusal = if chain.len() == 1 {
-                self.execute_chain(&requests.next().into_iter(), (refused, is_stopped), context)
+                self.execute_chain(&requests.next().into_iter(), refused, is_stopped, context)
             } else {
-                self.execute_chain(&requests, (refused, is_stopped), context)
+                self.execute_chain(&requests, refused, is_stopped, context)
             };
             is_stopped |= refusal.is_some_and(Refusal::is_temporary);
             self.sessions.act_for(None);
@@ -184,7 +186,8 @@ impl Exchange {
     /// sender. On failure the agent remains the sender, so the rejection is reported as the agent's own.
     fn admit_key(
         &mut self,
-        (agent, refused): (Sender, Option<RejectReason>),
+        agent: Sender,
+        refused: Option<RejectReason>,
         chain: &[Operation<'_>],
         now: Nanos,
     ) -> (Sender, Option<Refusal>) {
@@ -217,7 +220,8 @@ impl Exchange {
     fn execute_chain<'a>(
         &mut self,
         chain: &impl Chain<'a>,
-        (refused, is_stopped): (Option<Refusal>, bool),
+        refused: Option<Refusal>,
+        is_stopped: bool,
         context: &mut CommandContext<'_>,
     ) -> Option<Refusal> {
         if let Some(refusal) = refused {

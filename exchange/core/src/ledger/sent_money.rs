@@ -5,6 +5,7 @@
 //! may already have arrived.
 
 use super::answers::{Answer, Refusal, Request, of_leg};
+use super::changes::Movement;
 use super::moved_accounts::add_original;
 use super::transfers::HoldEnd;
 use super::{Hold, HoldKind, is_valid_name};
@@ -49,7 +50,12 @@ impl Exchange {
         // capacity.
         self.change_cash(via, currency, 0, 0);
         let payer = self.change_cash(debit, currency, -amount.0, amount.0);
-        let hold = self.new_hold(request, HoldKind::Sent, (debit, via), (currency, amount), context.seq);
+        let hold = self.new_hold(
+            request,
+            HoldKind::Sent,
+            Movement { debit, credit: via, currency, amount },
+            context.seq,
+        );
         self.add_hold(hold.labelled(Label { code, reference }, self.rules), Nanos(0));
         self.ledger.strings.keep((participant, id), request, context.attachments);
         if request.rebook.is_some() && id.is_forwarded() {
@@ -68,7 +74,7 @@ impl Exchange {
             debit_withheld: payer.withheld,
             reference,
         };
-        self.answer_request(context, (request, Answer::Executed), None, &body, |attached| {
+        self.answer_request(context, request, Answer::Executed, None, &body, |attached| {
             attached.add(&Origin { participant, request: id, step: ForwardStep::Sent, amount });
             add_original(attached, &request.operation);
         });
@@ -100,7 +106,7 @@ impl Exchange {
         let posted = if action == HoldAction::Post { amount } else { Money(0) };
         self.end_hold(at, &HoldEnd { posted, action, request: None, reason }, context);
         let body = SentResolved { id, sent, participant: sender, action, reserved: 0, currency, amount };
-        self.answer_request(context, (request, Answer::Executed), None, &body, |_| {});
+        self.answer_request(context, request, Answer::Executed, None, &body, |_| {});
         Ok(amount)
     }
 }

@@ -177,7 +177,7 @@ impl Exchange {
             act: OperatorAction::default(),
         };
         let action = request.operation.action;
-        self.answer_request(context, (request, Answer::Executed), None, &body, |attached| {
+        self.answer_request(context, request, Answer::Executed, None, &body, |attached| {
             super::answers::add_action(attached, action);
         });
     }

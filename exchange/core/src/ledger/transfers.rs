@@ -8,12 +8,14 @@
 
 use super::answers::{Answer, Refusal, Request, add_label, of_leg};
 use super::balances::account_number;
+use super::changes::Movement;
 use super::moved_accounts::Received;
 use super::{HOUSE_ACCOUNTS, Hold, HoldKind, is_valid_name, strings};
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::MAX_MONEY;
 use wire::batch::{
-    Custodian, ForwardStep, Label, Leg, Legs, MAX_BATCH_LEGS, Open, Partner, RefusalDetail, Resolve, Transfer,
+    Custodian, ForwardStep, Label, Leg, Legs, MAX_BATCH_LEGS, Open, Origin, Partner, RefusalDetail, Resolve,
+    Transfer,
 };
 use wire::command::{AmountRule, HoldAction, TransferMode};
 use wire::customers::owner_in_name;
@@ -91,7 +93,7 @@ impl Exchange {
         let account = self.add_account(name, participant);
         self.ledger.strings.keep(strings::of_account(name), request, context.attachments);
         let body = AccountOpened { account, participant, name, request: id };
-        self.answer_request(context, (request, Answer::Executed), None, &body, |_| {});
+        self.answer_request(context, request, Answer::Executed, None, &body, |_| {});
         Ok(())
     }
 
@@ -141,8 +143,12 @@ impl Exchange {
             if timeout != 0 {
                 expires = context.timestamp.saturating_add(Nanos(u64::from(timeout) * Nanos::SECOND.0));
             }
-            let hold =
-                self.new_hold(request, HoldKind::Transfer, (debit, credit), (currency, amount), context.seq);
+            let hold = self.new_hold(
+                request,
+                HoldKind::Transfer,
+                Movement { debit, credit, currency, amount },
+                context.seq,
+            );
             self.add_hold(hold.labelled(label, self.rules), expires);
             self.ledger.strings.keep((request.participant, id), request, context.attachments);
         }
@@ -167,15 +173,15 @@ impl Exchange {
             && request.operation.attachments.iter().all(|(kind, _)| kind == AttachmentKind::ActsFor as u8);
         if is_compact {
             let step = self.step_of(request, Answer::Executed, Some(credit));
-            let of = (request.sender.session, request.operation.begins_request);
-            self.sessions.report_compactly(context.events, of, &body, step);
+            let (session, begins_request) = (request.sender.session, request.operation.begins_request);
+            self.sessions.report_compactly(context.events, session, begins_request, &body, step);
         } else {
-            self.answer_request(context, (request, Answer::Executed), Some(credit), &body, |to| {
+            self.answer_request(context, request, Answer::Executed, Some(credit), &body, |to| {
                 custodian.iter().for_each(|custodian| to.add(custodian));
             });
         }
         if !is_hold {
-            self.forward_transfer(request, (credit, currency, amount), label, context);
+            self.forward_transfer(request, credit, currency, amount, label, context);
         }
         Ok(amount)
     }
@@ -208,10 +214,10 @@ impl Exchange {
             received += amount.0.max(0);
             let body = LegPosted { id, account, currency, nth, total, amount, available, withheld };
             let answer = if nth == 1 { Answer::Executed } else { Answer::Further };
-            self.answer_request(context, (request, answer), Some(account), &body, |to| add_label(to, label));
+            self.answer_request(context, request, answer, Some(account), &body, |to| add_label(to, label));
         }
         for (&account, &Leg { amount, .. }) in accounts.iter().zip(legs) {
-            self.forward_transfer(request, (account, currency, amount), label, context);
+            self.forward_transfer(request, account, currency, amount, label, context);
         }
         Ok(Money(received))
     }
@@ -302,12 +308,15 @@ impl Exchange {
         };
         match request {
             Some(request) => {
-                self.answer_request(context, (request, Answer::Executed), Some(credit), &body, details);
+                self.answer_request(context, request, Answer::Executed, Some(credit), &body, details);
             }
             None => self.report_detailed(context, session, &body, details),
         }
-        let received = |step, account, amount| {
-            Received::new((participant, id, step), (account, currency, amount), label)
+        let received = |step, account, amount| Received {
+            account,
+            currency,
+            origin: Origin { participant, request: id, step, amount },
+            label,
         };
         self.forward(received(ForwardStep::Post, credit, posted), None, context);
         // Forwarded transfers have no session. Do not forward their released money again, because the other

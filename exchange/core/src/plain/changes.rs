@@ -25,7 +25,8 @@ impl Exchange {
         now: Seq,
         session: SessionId,
         name: &ClOrdId,
-        described: (InstrumentId, Side),
+        instrument: InstrumentId,
+        side: Side,
     ) -> Option<Slot> {
         let slot = self.cl_ord_ids.open_slot(self.cl_ord_ids.find_probable(
             self.probably_named(now),
@@ -33,7 +34,7 @@ impl Exchange {
             name,
         )?)?;
         let order = self.orders.get(slot)?;
-        require!((order.instrument(), order.side()) == described && order.echo == EchoId::NONE);
+        require!((order.instrument(), order.side()) == (instrument, side) && order.echo == EchoId::NONE);
         Some(slot)
     }
 
@@ -49,15 +50,15 @@ impl Exchange {
         let CancelOrder { session, instrument, side, .. } = *command;
         self.sessions.owned(session, input.sender())?;
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
-        let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (instrument, side))?;
+        let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, instrument, side)?;
         let order = self.orders.record(slot);
         let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
         require!(market.is_funded() && market.phase == wire::command::Phase::Continuous);
         let funds = funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
-        let withheld = self.accounts.withheld(market, (order.account, side), funds, leaves)?;
+        let withheld = self.accounts.withheld(market, order.account, side, funds, leaves)?;
 
         let released = Withheld { amount: withheld.amount.wrapping_neg(), ..withheld };
-        self.accounts.change_open(order.holding, side, (leaves.0.cast_signed().wrapping_neg(), -1), released);
+        self.accounts.change_open(order.holding, side, leaves.0.cast_signed().wrapping_neg(), -1, released);
         let report = self.sessions.answer(session, command.client_seq);
         events.emit_with(
             session,
@@ -77,7 +78,7 @@ impl Exchange {
         self.sessions.copy_last(events, session);
         self.cl_ord_ids.close(order.cl_ord_id_ref, OrderStatus::Cancelled, &order.without_rare_terms().view);
         let state = ClOrdIdState::Redirect(order.cl_ord_id_ref);
-        self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), order.id(), state, input.at.seq);
+        self.cl_ord_ids.insert_at(vacancy, session, &command.cl_ord_id, order.id(), state, input.at.seq);
         self.discard_order(slot);
         Some(())
     }
@@ -98,7 +99,7 @@ impl Exchange {
         require!(self.accounts.may_trade(self.sessions.owned(session, input.sender())?.participant));
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
         let slot =
-            self.named_order(input.at.seq, session, &command.orig_cl_ord_id, (terms.instrument, side))?;
+            self.named_order(input.at.seq, session, &command.orig_cl_ord_id, terms.instrument, side)?;
         let record = self.orders.record(slot);
         require!(!record.has_rare_terms());
         let order = record.without_rare_terms();
@@ -112,7 +113,7 @@ impl Exchange {
         let (account, before, leaves) =
             (order.view.account, order.leaves(), Qty(qty.0 - { order.view.cum }.0));
         let withheld = |price, qty| {
-            self.accounts.withheld(market, (account, side), funds(market, order.fees, price, qty)?, qty)
+            self.accounts.withheld(market, account, side, funds(market, order.fees, price, qty)?, qty)
         };
         let (held, needed) = (withheld(order.funded_at, before)?, withheld(price, leaves)?);
         let more = Withheld { amount: needed.amount - held.amount, ..needed };
@@ -123,13 +124,14 @@ impl Exchange {
             open: leaves,
             before: Some(before),
         };
-        self.accounts.allows(market, (account, order.holding), request, more)?;
+        self.accounts.allows(market, account, order.holding, request, more)?;
         let (ladder, keeps_priority) = (market.book(side), price == { own.price } && qty < { own.qty });
 
         self.accounts.change_open(
             order.holding,
             side,
-            (leaves.0.wrapping_sub(before.0).cast_signed(), 0),
+            leaves.0.wrapping_sub(before.0).cast_signed(),
+            0,
             more,
         );
         let (former_id, record) = (record.cl_ord_id_ref, self.orders.record_mut(slot));
@@ -146,13 +148,8 @@ impl Exchange {
         );
         self.sessions.copy_last(events, session);
         let state = ClOrdIdState::Open(slot);
-        let used = self.cl_ord_ids.insert_at(
-            vacancy,
-            (session, &command.cl_ord_id),
-            record.id(),
-            state,
-            input.at.seq,
-        );
+        let used =
+            self.cl_ord_ids.insert_at(vacancy, session, &command.cl_ord_id, record.id(), state, input.at.seq);
         self.cl_ord_ids.set_state(former_id, ClOrdIdState::Redirect(used));
         record.cl_ord_id_ref = used;
         if keeps_priority {

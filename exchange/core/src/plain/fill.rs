@@ -61,7 +61,8 @@ impl Exchange {
         &mut self,
         taker: &mut Order,
         slot: Slot,
-        (price, qty): (Price, Qty),
+        price: Price,
+        qty: Qty,
         market: &MatchingTerms,
         events: &mut EventSink,
     ) -> Option<bool> {
@@ -84,8 +85,8 @@ impl Exchange {
         let common = Common { trade: self.trades.next(), price, qty, value, released };
         self.settle_oldest_trade();
         let Self { accounts, sessions, orders, trades, .. } = self;
-        let made_by = fill(maker, (common, made, !BUYS), market, accounts, sessions, events);
-        let taken_by = fill(taker, (common, taken, BUYS), market, accounts, sessions, events);
+        let made_by = fill::<BUYS, false>(maker, common, made, market, accounts, sessions, events);
+        let taken_by = fill::<BUYS, true>(taker, common, taken, market, accounts, sessions, events);
         accounts.collect_fee(market, i128::from(made.fee) + i128::from(taken.fee));
         let sides = [(&*maker, made.rate, made.fee, made_by), (&*taker, taken.rate, taken.fee, taken_by)];
         let party = |is_taker: bool| {
@@ -125,9 +126,10 @@ impl Exchange {
 
 /// Fills, settles and reports one side of a match. Returns the event number of the fill report.
 #[inline(always)]
-fn fill(
+fn fill<const TAKER_BUYS: bool, const IS_TAKER: bool>(
     order: &mut Order,
-    (Common { trade, price, qty, value, released }, own, is_buy): (Common, Own, bool),
+    Common { trade, price, qty, value, released }: Common,
+    own: Own,
     market: &MatchingTerms,
     accounts: &mut Accounts,
     sessions: &mut Sessions,
@@ -137,6 +139,7 @@ fn fill(
     let cash = accounts.cash.at_mut(own.balance);
     let holding = &mut accounts.rows[order.holding.number() as usize].holding;
     let shares = if market.has_base() { 0 } else { i128::from(qty.0) };
+    let is_buy = TAKER_BUYS == IS_TAKER;
     if is_buy {
         cash.withheld.0 -= i128::from(released);
         cash.available.0 += i128::from(released.wrapping_sub(value)) - i128::from(own.fee);
@@ -150,11 +153,11 @@ fn fill(
     holding.day_volume += qty.0;
     holding.open_orders -= u32::from(order.leaves() == Qty(0));
     if market.has_base() {
-        accounts.deliver_base(market, (order.view.account, order.side()), qty);
+        accounts.deliver_base(market, order.view.account, order.side(), qty);
     }
     let execution = events.outbound();
     let session = order.session;
-    crate::sink::emit_about(events, (session, sessions.next_report(session)), &order.view, |order| Filled {
+    crate::sink::emit_about(events, session, sessions.next_report(session), &order.view, |order| Filled {
         order,
         last_price: price,
         last_qty: qty,

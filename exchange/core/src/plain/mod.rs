@@ -121,7 +121,8 @@ impl Accounts {
     fn withheld(
         &self,
         market: &MatchingTerms,
-        (account, side): (AccountId, Side),
+        account: AccountId,
+        side: Side,
         funds: i64,
         qty: Qty,
     ) -> Option<Withheld> {
@@ -146,7 +147,8 @@ impl Accounts {
     fn allows(
         &self,
         market: &MatchingTerms,
-        (number, holding): (AccountId, HoldingId),
+        number: AccountId,
+        holding: HoldingId,
         request: RiskRequest,
         more: Withheld,
     ) -> Option<&Account> {
@@ -186,7 +188,8 @@ impl Accounts {
         &mut self,
         holding: HoldingId,
         side: Side,
-        (qty, orders): (i64, i32),
+        qty: i64,
+        orders: i32,
         more: Withheld,
     ) -> &mut Holding {
         let Cash { available, withheld } = self.cash.at_mut(more.balance);

@@ -44,7 +44,7 @@ impl Exchange {
         let holding = self.accounts.find_recent_holding(account, market.id)?;
         let fees = self.fees_for(market, participant);
         let withheld =
-            self.accounts.withheld(market, (account, side), funds(market, fees, price, qty)?, qty)?;
+            self.accounts.withheld(market, account, side, funds(market, fees, price, qty)?, qty)?;
         let request = RiskRequest {
             side,
             qty,
@@ -53,13 +53,13 @@ impl Exchange {
             before: None,
         };
         require!(
-            self.accounts.allows(market, (account, holding), request, withheld)?.participant == participant
+            self.accounts.allows(market, account, holding, request, withheld)?.participant == participant
         );
         let ladder = market.book(side);
         let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
 
         self.accounts.set_recent(account, terms.instrument, holding);
-        self.accounts.change_open(holding, side, (qty.0.cast_signed(), 1), withheld);
+        self.accounts.change_open(holding, side, qty.0.cast_signed(), 1, withheld);
         let id = OrderId(input.at.seq.0);
         events.emit_with(session, self.sessions.answer(session, command.client_seq), || Accepted {
             order: new_view(id, command.terms, command.cl_ord_id, command.account),
@@ -70,11 +70,11 @@ impl Exchange {
         } else {
             ClOrdIdState::Redirect(ClOrdIdRef::NONE)
         };
-        let used = self.cl_ord_ids.insert_at(vacancy, (session, &command.cl_ord_id), id, state, input.at.seq);
+        let used = self.cl_ord_ids.insert_at(vacancy, session, &command.cl_ord_id, id, state, input.at.seq);
         if only_rests {
             let slot = self.orders.insert_with(
                 #[inline(always)]
-                move || OrderRecord::plain(&limit_order(command, id, (participant, fees), holding, used)),
+                move || OrderRecord::plain(&limit_order(command, id, participant, fees, holding, used)),
                 qty,
                 qty,
                 participant.0,
@@ -85,7 +85,7 @@ impl Exchange {
         } else {
             let market = self.instruments.existing(terms.instrument).market;
             self.route_order(
-                &mut limit_order(command, id, (participant, fees), holding, used),
+                &mut limit_order(command, id, participant, fees, holding, used),
                 &market,
                 Arrival::New,
                 &mut CommandContext::new(input, events),
@@ -99,7 +99,8 @@ impl Exchange {
 fn limit_order(
     command: &NewOrder,
     id: OrderId,
-    (participant, fees): (ParticipantId, Fees),
+    participant: ParticipantId,
+    fees: Fees,
     holding: HoldingId,
     cl_ord_id_ref: ClOrdIdRef,
 ) -> Order {

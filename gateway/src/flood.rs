@@ -12,26 +12,26 @@ pub(crate) struct FloodWindow {
     /// The initial limit on unanswered requests. Nothing is shed as long as clients stay within it.
     ordinary: usize,
     /// The current limit on unanswered requests, or `None` when there is no flood.
-    present: Option<usize>,
+    current: Option<usize>,
 }
 
 impl FloodWindow {
     pub(crate) fn new(ordinary: usize) -> Self {
-        Self { ordinary, present: None }
+        Self { ordinary, current: None }
     }
 
     pub(crate) fn set_flooded(&mut self, is_flooded: bool) {
-        self.present = is_flooded.then(|| self.present.unwrap_or(self.ordinary));
+        self.current = is_flooded.then(|| self.current.unwrap_or(self.ordinary));
     }
 
     /// Whether to reject the new orders in a read of `bytes` bytes from one client, given the gateway's total
     /// of `unanswered` requests.
     pub(crate) fn rejects(&mut self, bytes: usize, unanswered: usize) -> bool {
-        let is_exceeded = self.present.is_some_and(|window| unanswered > window);
+        let is_exceeded = self.current.is_some_and(|window| unanswered > window);
         if is_exceeded {
             // Halve the limit for the rest of the flood. This leaves capacity for other clients and gateways,
             // and shorter queues stay in the CPU caches.
-            self.present = Some(self.ordinary / 2);
+            self.current = Some(self.ordinary / 2);
         }
         is_exceeded && bytes >= MIN_BYTES
     }

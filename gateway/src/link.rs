@@ -67,7 +67,7 @@ pub struct GatewayPorts<T: Transport> {
 }
 
 /// Called with each committed command of this gateway.
-pub(crate) type Tell<'t> = &'t mut dyn FnMut(CommandId);
+pub(crate) type DeliverCommitted<'t> = &'t mut dyn FnMut(CommandId);
 
 /// A snapshot that the link has loaded, and that the frontend must load too.
 pub(crate) struct Restored {
@@ -204,12 +204,12 @@ impl<T: Transport> GatewayLink<T> {
                     (self.known_moves, self.drained) = (moves, nodes.contains(&self.settings.node));
                 }
                 Message::HotEngine(hot) => self.handle_hot(hot),
-                Message::Heartbeat(present) if present.role == Role::Logger => {
+                Message::Heartbeat(heartbeat) if heartbeat.role == Role::Logger => {
                     self.quorum.handle_heartbeat(now, from);
                 }
-                Message::Heartbeat(present) if present.role == Role::Engine => {
+                Message::Heartbeat(heartbeat) if heartbeat.role == Role::Engine => {
                     let committed = self.following.committed().seq;
-                    self.backpressure.handle_engine_heartbeat(now, from, &present, committed);
+                    self.backpressure.handle_engine_heartbeat(now, from, &heartbeat, committed);
                 }
                 _ => {}
             }
@@ -277,12 +277,12 @@ impl<T: Transport> GatewayLink<T> {
         Progress::behind(self.following.last(), leading.committed, self.ports.sequenced.missing_since())
     }
 
-    /// Catches up from the live stream, the loggers' logs or a snapshot, as [`CatchUp`] decides. Calls `tell`
+    /// Catches up from the live stream, the loggers' logs or a snapshot, as [`CatchUp`] decides. Calls `deliver`
     /// for each of this gateway's commands that commits.
     pub(crate) fn catch_up(
         &mut self,
         now: Nanos,
-        tell: &mut dyn FnMut(CommandId) -> Result<(), Superseded>,
+        deliver: &mut dyn FnMut(CommandId) -> Result<(), Superseded>,
     ) -> anyhow::Result<(usize, Option<Restored>)> {
         let Some(leading) = self.leader else { return Ok((0, None)) };
         let mut work = 0;
@@ -321,7 +321,7 @@ impl<T: Transport> GatewayLink<T> {
                 if Some(own.incarnation) == self.incarnation {
                     self.unanswered.push_back((seq, own.number));
                 }
-                tell(own)?;
+                deliver(own)?;
             }
         }
         Ok((work, None))
@@ -388,8 +388,8 @@ impl<T: Transport> GatewayLink<T> {
         Ok(work)
     }
 
-    /// Receives the sequenced stream, and calls `tell` with each committed command of this gateway.
-    pub(crate) fn receive_sequenced(&mut self, now: Nanos, tell: Tell<'_>) -> anyhow::Result<usize> {
+    /// Receives the sequenced stream, and calls `deliver` with each committed command of this gateway.
+    pub(crate) fn receive_sequenced(&mut self, now: Nanos, deliver: DeliverCommitted<'_>) -> anyhow::Result<usize> {
         let Self { following, ports, settings, unanswered, incarnation, latency, .. } = self;
         let mut trouble = None;
         let work = ports
@@ -401,10 +401,10 @@ impl<T: Transport> GatewayLink<T> {
                 // Capping the buffer cannot deadlock, because the sequencer limits uncommitted frames. Any
                 // excess consists of older frames from before the epoch's start, which the leader's heartbeat
                 // reports as committed.
-                let (room, mut taken) = (settings.remembered.saturating_sub(following.uncommitted()), 0);
+                let (capacity, mut taken) = (settings.remembered.saturating_sub(following.uncommitted()), 0);
                 let readable = batch
                     .sequenced()
-                    .take(room)
+                    .take(capacity)
                     .map_while(|frame| frame.map_err(|error| trouble = Some(error.into())).ok());
                 let frames = readable.inspect(|frame| {
                     taken += 1;
@@ -413,7 +413,7 @@ impl<T: Transport> GatewayLink<T> {
                         latency.handle_sequenced(own.number, frame.header());
                     }
                     if planted(Fault::ReleaseWhenSequenced) {
-                        tell(own);
+                        deliver(own);
                     }
                 });
                 if let Err(mismatch) = following.handle_frames(frames, |frame| numbered(frame, settings.node))
@@ -435,21 +435,21 @@ impl<T: Transport> GatewayLink<T> {
                     latency.handle_committed(now, own.number);
                     unanswered.push_back((seq, own.number));
                 }
-                tell(own);
+                deliver(own);
             }
         }
         Ok(work)
     }
 
-    /// Receives events, and calls `tell` with each committed one.
+    /// Receives events, and calls `deliver` with each committed one.
     pub(crate) fn receive_events(
         &mut self,
         now: Nanos,
-        mut tell: impl FnMut(&Event<'_>) -> Result<(), FrameError>,
+        mut deliver: impl FnMut(&Event<'_>) -> Result<(), FrameError>,
     ) -> anyhow::Result<usize> {
         let Self { following, ports, commit_gate, latency, .. } = self;
         let (mut unreadable, mut void, mut delivered, mut is_waiting) = (None, false, None, false);
-        let mut deliver = |_: u64, bytes: &[u8]| {
+        let mut take = |_: u64, bytes: &[u8]| {
             let event = match Event::read_verified(bytes) {
                 Ok(event) => event,
                 Err(error) => {
@@ -473,7 +473,7 @@ impl<T: Transport> GatewayLink<T> {
                 }
             }
             delivered = Some((event.header().speaker, event.cause().seq));
-            match tell(&event) {
+            match deliver(&event) {
                 Ok(()) => Delivery::Accepted,
                 Err(error) => {
                     unreadable = Some(error);
@@ -483,7 +483,7 @@ impl<T: Transport> GatewayLink<T> {
         };
         let work = ports
             .events
-            .poll_batches(now, &mut |batch| batch.take_each(&mut deliver))
+            .poll_batches(now, &mut |batch| batch.take_each(&mut take))
             .context("cannot receive events")?;
         self.set_awaiting(is_waiting);
         let Self { following, backpressure, .. } = self;
@@ -512,11 +512,11 @@ impl<T: Transport> GatewayLink<T> {
         self.ports.missed_reports.request(reports, upto);
     }
 
-    /// Calls `tell` with fetched reports.
+    /// Calls `deliver` with fetched reports.
     pub(crate) fn receive_reports(
         &mut self,
         now: Nanos,
-        tell: &mut dyn FnMut(&FetchedReports) -> Result<(), FrameError>,
+        deliver: &mut dyn FnMut(&FetchedReports) -> Result<(), FrameError>,
     ) -> anyhow::Result<usize> {
         if self.pending_reports == 0 {
             return Ok(0);
@@ -524,7 +524,7 @@ impl<T: Transport> GatewayLink<T> {
         self.report_poll_at = now.saturating_add(REPORT_POLL_INTERVAL);
         let mut found = 0;
         while let Some(recalled) = self.ports.missed_reports.poll() {
-            tell(&recalled).context("a logger's journal of events holds an unreadable event")?;
+            deliver(&recalled).context("a logger's journal of events holds an unreadable event")?;
             found += 1;
         }
         self.pending_reports = self.pending_reports.saturating_sub(found);

@@ -38,7 +38,7 @@ pub fn open_journal(
         let error = match Journal::open(dir, options, progress) {
             Ok((mut journal, opened)) => {
                 if let Some(last) = aside.last().filter(|_| options.stream == Stream::Frames) {
-                    take_back(&mut journal, options, last)?;
+                    salvage_intact_frames(&mut journal, options, last)?;
                 }
                 return Ok((journal, opened));
             }
@@ -107,7 +107,7 @@ pub fn resolve_damage(
 
 /// Re-appends the intact frames that precede the damage in a segment that was set aside. If a majority of the
 /// loggers is damaged, these may be the last copies.
-fn take_back(log: &mut Journal, options: &Options, aside: &SetAside) -> Result<(), JournalError> {
+fn salvage_intact_frames(log: &mut Journal, options: &Options, aside: &SetAside) -> Result<(), JournalError> {
     let expected = Expected { cluster: Some(options.cluster), stream: Some(options.stream) };
     // Ignore the result: the scan is expected to stop or fail when it reaches the damage.
     let _ = journal::scan(&aside.into, expected, log.next(), &mut |seen| match log.append(seen.message) {

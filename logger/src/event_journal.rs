@@ -45,7 +45,7 @@ pub(crate) struct EventJournal<S, L> {
     is_verified: bool,
     /// The number of events dropped because they were malformed or their originating command is not in the
     /// log.
-    void_count: u64,
+    dropped_count: u64,
     log_rate_limit: LogRateLimit,
 }
 
@@ -54,15 +54,15 @@ enum AppendError {
     /// The originating command has not been received or committed yet. The event must be retried later.
     Pending,
     /// The event is malformed, out of sequence, or comes from a command that is not in this history.
-    Void(String),
-    NoRoom(JournalError),
+    Invalid(String),
+    DiskFull(JournalError),
     Failed(JournalError),
 }
 
 impl<S: Subscription, L: Log> EventJournal<S, L> {
     pub(crate) fn new(
         journal: L,
-        (mut stream, sources): (S, EventSources),
+        mut stream: S, sources: EventSources,
         source: Box<dyn EventSource>,
         names: SessionNames,
     ) -> Self {
@@ -80,7 +80,7 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             names,
             epoch: Epoch(0),
             is_verified: false,
-            void_count: 0,
+            dropped_count: 0,
             log_rate_limit: LogRateLimit::default(),
         }
     }
@@ -122,7 +122,7 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             match status_of(Event::read(bytes)?.cause()) {
                 CauseStatus::Committed => break,
                 CauseStatus::Pending => return Ok(0),
-                CauseStatus::Void => last -= 1,
+                CauseStatus::Truncated => last -= 1,
             }
         }
         self.is_verified = true;
@@ -180,19 +180,19 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         }
         match failed {
             Some(AppendError::Failed(error)) => return Err(error.into()),
-            Some(AppendError::NoRoom(error)) if self.log_rate_limit.is_due(now) => {
+            Some(AppendError::DiskFull(error)) if self.log_rate_limit.is_due(now) => {
                 tracing::error!(%error, "cannot write events; trying again");
             }
-            Some(AppendError::Void(what)) => {
-                self.void_count += 1;
+            Some(AppendError::Invalid(what)) => {
+                self.dropped_count += 1;
                 // The correct event with this number is available in the same stream session. Resubscribe, at
                 // a limited rate, to drop the bad copy and request it again.
                 if self.log_rate_limit.is_due(now) {
-                    tracing::error!(epoch = %self.epoch, void = self.void_count, "{what}; an engine sends events that do not belong to the history");
+                    tracing::error!(epoch = %self.epoch, void = self.dropped_count, "{what}; an engine sends events that do not belong to the history");
                     self.begin_epoch(self.epoch);
                 }
             }
-            None | Some(AppendError::Pending | AppendError::NoRoom(_)) => {}
+            None | Some(AppendError::Pending | AppendError::DiskFull(_)) => {}
         }
         Ok(work)
     }
@@ -239,14 +239,14 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
                     self.next_fetch_at = now;
                 }
                 Err(AppendError::Pending) => return Ok(work),
-                Err(AppendError::NoRoom(error)) => {
+                Err(AppendError::DiskFull(error)) => {
                     if log_rate_limit.is_due(now) {
                         tracing::error!(%error, "cannot write events; trying again");
                     }
                     return Ok(work);
                 }
                 Err(AppendError::Failed(error)) => return Err(error.into()),
-                Err(AppendError::Void(what)) => {
+                Err(AppendError::Invalid(what)) => {
                     tracing::warn!(
                         "{what}; another logger sent an event that does not belong to the history"
                     );
@@ -281,8 +281,8 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
     }
 
     /// The number of dropped events.
-    pub(crate) fn void_count(&self) -> u64 {
-        self.void_count
+    pub(crate) fn dropped_count(&self) -> u64 {
+        self.dropped_count
     }
 }
 
@@ -292,20 +292,20 @@ fn append<L: Log>(
     event: Result<Event<'_>, FrameError>,
     status_of: &dyn Fn(Position) -> CauseStatus,
 ) -> Result<(), AppendError> {
-    let event = event.map_err(|error| AppendError::Void(format!("a message is not an event: {error}")))?;
+    let event = event.map_err(|error| AppendError::Invalid(format!("a message is not an event: {error}")))?;
     match status_of(event.cause()) {
         CauseStatus::Committed => {}
         CauseStatus::Pending => return Err(AppendError::Pending),
-        CauseStatus::Void => {
+        CauseStatus::Truncated => {
             let (number, cause) = ({ event.header().outbound }, event.cause());
-            return Err(AppendError::Void(format!(
+            return Err(AppendError::Invalid(format!(
                 "event {number} has the cause {cause}, which the log does not hold"
             )));
         }
     }
     journal.stage_event(&event).map_err(|error| match error {
-        JournalError::NoSpace { .. } => AppendError::NoRoom(error),
-        JournalError::Refused { .. } => AppendError::Void(error.to_string()),
+        JournalError::NoSpace { .. } => AppendError::DiskFull(error),
+        JournalError::Refused { .. } => AppendError::Invalid(error.to_string()),
         other => AppendError::Failed(other),
     })
 }

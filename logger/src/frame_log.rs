@@ -55,7 +55,7 @@ pub(crate) enum CauseStatus {
     /// The frame may still arrive or commit.
     Pending,
     /// The frame was discarded: the current history has a different one at that sequence number.
-    Void,
+    Truncated,
 }
 
 /// Why a frame was not appended.
@@ -63,9 +63,9 @@ enum AppendError {
     /// The local log diverges from the leader's somewhere before frame `at`. Resubscribe starting at `from`.
     Diverged { from: Seq, at: Seq },
     /// The disk is full. The append will be retried.
-    NoRoom(JournalError),
+    DiskFull(JournalError),
     /// The frame is malformed, or the acceptor rejected it.
-    Refused(String),
+    Rejected(String),
     /// A fatal error. The process must exit.
     Failed(anyhow::Error),
 }
@@ -210,21 +210,21 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         match error {
             AppendError::Failed(error) => return Err(error),
             AppendError::Diverged { from, at } => self.resubscribe_from(now, from, at),
-            AppendError::Refused(what) => {
-                self.report_refused(now, &what);
+            AppendError::Rejected(what) => {
+                self.report_rejected(now, &what);
                 if self.catch_up.is_fetching() {
                     self.catch_up.return_to_stream();
                 }
             }
-            AppendError::NoRoom(error) if self.log_rate_limit.is_due(now) => {
+            AppendError::DiskFull(error) if self.log_rate_limit.is_due(now) => {
                 tracing::error!(%error, "cannot write the log; trying again");
             }
-            AppendError::NoRoom(_) => {}
+            AppendError::DiskFull(_) => {}
         }
         Ok(())
     }
 
-    fn report_refused(&mut self, now: Nanos, what: &str) {
+    fn report_rejected(&mut self, now: Nanos, what: &str) {
         if self.log_rate_limit.is_due(now) {
             let epoch = self.session().unwrap_or_default();
             let last = self.log.last_position();
@@ -311,9 +311,9 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
             None if cause.seq.0 < self.log.first() => CauseStatus::Committed,
             // All future frames belong to the current epoch, so a missing frame from an older one will never
             // arrive.
-            None if cause.epoch < self.last().epoch => CauseStatus::Void,
+            None if cause.epoch < self.last().epoch => CauseStatus::Truncated,
             None => CauseStatus::Pending,
-            Some(own) if own != cause => CauseStatus::Void,
+            Some(own) if own != cause => CauseStatus::Truncated,
             Some(_) if cause.seq <= self.committed.seq => CauseStatus::Committed,
             Some(_) => CauseStatus::Pending,
         }
@@ -401,7 +401,7 @@ fn append_frame<L: Log>(
     committed: &Position,
     before_first: &mut dyn FnMut() -> io::Result<()>,
 ) -> Result<(), AppendError> {
-    let frame = frame.map_err(|error| AppendError::Refused(format!("a message is not a frame: {error}")))?;
+    let frame = frame.map_err(|error| AppendError::Rejected(format!("a message is not a frame: {error}")))?;
     let at = frame.position();
     match acceptor.handle_frame(&frame, &AsHistory(&*log)) {
         FrameAction::Append => {}
@@ -411,7 +411,7 @@ fn append_frame<L: Log>(
         }
         FrameAction::RewindTo(from) => return Err(AppendError::Diverged { from, at: at.seq }),
         FrameAction::Reject => {
-            return Err(AppendError::Refused(format!(
+            return Err(AppendError::Rejected(format!(
                 "frame {at} belongs to no history that this logger may follow"
             )));
         }
@@ -422,7 +422,7 @@ fn append_frame<L: Log>(
     log.stage_frame(&frame).map_err(|error| match error {
         JournalError::NoSpace { .. } => {
             acceptor.expect_again(at.seq);
-            AppendError::NoRoom(error)
+            AppendError::DiskFull(error)
         }
         other => AppendError::Failed(other.into()),
     })

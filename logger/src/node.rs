@@ -257,7 +257,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             frames: FrameLog::new(frames, sequenced, catch_up, promise, names),
             events: events
                 .zip(event_stream)
-                .map(|(events, stream)| EventJournal::new(events, (stream, sources), archived_events, names)),
+                .map(|(events, stream)| EventJournal::new(events, stream, sources, archived_events, names)),
             settings,
             control,
             acks,
@@ -345,8 +345,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     }
 
     /// The number of retransmit requests that were ignored.
-    pub fn refused(&self) -> u64 {
-        self.repair.refused()
+    pub fn rejected_requests(&self) -> u64 {
+        self.repair.rejected_requests()
     }
 
     /// Syncs both journals and records a clean shutdown, so that the incarnation survives even a reboot of
@@ -574,7 +574,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         if self.listening != StartupListening::Done {
             return 0;
         }
-        let present = NodeHeartbeat {
+        let heartbeat = NodeHeartbeat {
             role: Role::Logger,
             token: self.settings.token,
             incarnation: self.state.incarnation,
@@ -584,23 +584,23 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             term: Term(0),
             digest: None,
         };
-        let announced = |present: NodeHeartbeat| (present.incarnation, present.epoch, present.ready);
-        if self.last_heartbeat.map(announced) == Some(announced(present)) && now < self.next_heartbeat_at {
+        let announced = |heartbeat: NodeHeartbeat| (heartbeat.incarnation, heartbeat.epoch, heartbeat.ready);
+        if self.last_heartbeat.map(announced) == Some(announced(heartbeat)) && now < self.next_heartbeat_at {
             return 0;
         }
-        self.last_heartbeat = Some(present);
+        self.last_heartbeat = Some(heartbeat);
         self.next_heartbeat_at = now.next_period(self.settings.heartbeat_interval);
-        self.control.send_with_clock(now, present.with_acknowledged(self.acknowledged));
+        self.control.send_with_clock(now, heartbeat.with_acknowledged(self.acknowledged));
         1
     }
 
     fn status(&self) -> StatusReport {
         let frames = &self.frames;
         let mut traffic = traffic_of(&frames.stream().stats());
-        traffic.unusable += self.repair.refused() + self.control.unusable();
+        traffic.unusable += self.repair.rejected_requests() + self.control.unusable();
         if let Some(events) = &self.events {
             traffic = traffic.plus(traffic_of(&events.stream().stats()));
-            traffic.unusable += events.void_count();
+            traffic.unusable += events.dropped_count();
         }
         let position = frames.last();
         let Extent { segments, bytes } = frames.log().extent();

@@ -9,8 +9,7 @@ use cluster::{Promise, control};
 use node::configuration::Durability;
 use serde::{Deserialize, Serialize};
 use std::fmt;
-use std::fs::File;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use wire::Incarnation;
 
@@ -189,12 +188,7 @@ fn read_if_there(path: &Path) -> io::Result<Option<Vec<u8>>> {
 
 /// Replaces a file atomically: writes and syncs a temporary file, renames it, and syncs the directory.
 fn write_whole(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let aside = path.with_extension("new");
-    let mut file = File::create(&aside).map_err(at("create", &aside))?;
-    file.write_all(bytes).and_then(|()| file.sync_all()).map_err(at("write", &aside))?;
-    std::fs::rename(&aside, path).map_err(at("rename", &aside))?;
-    let dir = path.parent().unwrap_or(Path::new("."));
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(at("sync", dir))
+    atomic_file::replace(path, &path.with_extension("new"), bytes)
 }
 
 impl PromiseStore for PromiseFile {

@@ -24,7 +24,7 @@ pub(crate) struct RepairServer<S> {
     events: RepairResponder,
     /// The number of requests ignored because they were malformed, named another stream session, or asked for
     /// archived records.
-    refused: u64,
+    rejected_requests: u64,
     /// The last record that failed its checksum when it was about to be retransmitted.
     pub(crate) damaged: Option<(Stream, u64)>,
 }
@@ -38,7 +38,7 @@ impl<S: Socket> RepairServer<S> {
             max_datagram,
             frames: responder(),
             events: responder(),
-            refused: 0,
+            rejected_requests: 0,
             damaged: None,
         }
     }
@@ -60,12 +60,12 @@ impl<S: Socket> RepairServer<S> {
         let Self { socket, damaged, .. } = self;
         let damaged = Cell::from_mut(damaged);
         let work = work
-            + answer(socket, &mut self.frames, frames.log(), |number| {
+            + retransmit(socket, &mut self.frames, frames.log(), |number| {
                 damaged.set(Some((Stream::Frames, number)));
             })?;
         let Some(events) = events else { return Ok(work) };
         Ok(work
-            + answer(socket, &mut self.events, events.journal(), |number| {
+            + retransmit(socket, &mut self.events, events.journal(), |number| {
                 damaged.set(Some((Stream::Events, number)));
             })?)
     }
@@ -76,13 +76,13 @@ impl<S: Socket> RepairServer<S> {
         journal: Option<&EventJournal<R, L>>,
     ) -> anyhow::Result<usize> {
         let verified = journal.filter(|journal| journal.verified_epoch().is_some());
-        let Self { socket, names, frames, events, refused, .. } = self;
+        let Self { socket, names, frames, events, rejected_requests, .. } = self;
         socket
             .recv(&mut |from, bytes| {
                 let request = RequestPacket::parse(bytes).ok();
                 let session = request.as_ref().and_then(|request| Session::parse(&request.session).ok());
                 let (Some(request), Some(session)) = (request, session) else {
-                    *refused += 1;
+                    *rejected_requests += 1;
                     return;
                 };
                 let epoch = Epoch(session.number());
@@ -99,15 +99,15 @@ impl<S: Socket> RepairServer<S> {
                 };
                 match responder {
                     Some(responder) => responder.handle_request(from, &request),
-                    None => *refused += 1,
+                    None => *rejected_requests += 1,
                 }
             })
             .context("cannot receive requests for repair")
     }
 
     /// The number of retransmit requests that were ignored.
-    pub(crate) fn refused(&self) -> u64 {
-        self.refused
+    pub(crate) fn rejected_requests(&self) -> u64 {
+        self.rejected_requests
     }
 
     pub(crate) fn descriptors(&self, out: &mut Vec<RawFd>) {
@@ -117,7 +117,7 @@ impl<S: Socket> RepairServer<S> {
 
 /// Sends pending retransmissions. If the socket would block, the rest is retried in the next cycle. Corrupt
 /// records are reported to `on_damage` instead of being sent.
-fn answer(
+fn retransmit(
     socket: &mut impl Socket,
     responder: &mut RepairResponder,
     log: &impl Log,

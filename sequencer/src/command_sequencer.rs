@@ -72,7 +72,7 @@ pub struct SequencingCounters {
     /// Gateway commands sequenced.
     pub stamped: u64,
     /// Packets dropped because they came from an unknown gateway, or from a superseded or closed instance.
-    pub refused_packets: u64,
+    pub rejected_packets: u64,
     /// Packets dropped because of a corrupt command, which then has to be retransmitted.
     pub damaged_packets: u64,
     /// Instances closed for a violation of the protocol.
@@ -94,20 +94,20 @@ pub struct CommandSequencer {
 
 impl CommandSequencer {
     /// Creates the command sequencer for a new epoch. Each gateway's stream resumes after its last command in
-    /// the adopted log, whose state is `ledger`.
+    /// the adopted log, whose state is `stream_state`.
     #[must_use]
     pub fn new(
         schema: &'static dyn Schema,
         stamper: Stamper,
         gateways: impl IntoIterator<Item = NodeId>,
-        ledger: &StreamState,
+        stream_state: &StreamState,
         gap: GapConfig,
     ) -> Self {
-        let streams = CommandStreams::resume(gateways, ledger, gap);
+        let streams = CommandStreams::resume(gateways, stream_state, gap);
         Self { schema, stamper, streams, counters: SequencingCounters::default(), has_waiting: false }
     }
 
-    /// Sequences up to `room` commands from a gateway's packet, and passes each resulting frame to `out`. The
+    /// Sequences up to `capacity` commands from a gateway's packet, and passes each resulting frame to `out`. The
     /// remaining commands are queued for [`CommandSequencer::drain`].
     ///
     /// # Errors
@@ -117,11 +117,11 @@ impl CommandSequencer {
         now: Nanos,
         instance: GatewayInstance,
         packet: &Packet<'_>,
-        room: usize,
+        capacity: usize,
         out: &mut dyn FnMut(&[u8]),
     ) -> Result<(), ProtocolViolation> {
         let Some(stream) = self.streams.get_or_begin(instance).filter(|stream| !stream.is_closed) else {
-            self.counters.refused_packets += 1;
+            self.counters.rejected_packets += 1;
             return Ok(());
         };
         match packet.kind() {
@@ -136,7 +136,7 @@ impl CommandSequencer {
             }
             PacketKind::Blocks(_) | PacketKind::Fragment => {}
         }
-        let mut turn = StampingTurn::new(self.schema, instance, now, room, &mut self.stamper, out);
+        let mut turn = StampingTurn::new(self.schema, instance, now, capacity, &mut self.stamper, out);
         let mut deliver = |number: u64, bytes: &[u8]| turn.stamp(number, bytes);
         match packet.fragment() {
             Some(part) => {
@@ -153,23 +153,23 @@ impl CommandSequencer {
         self.handle_outcome(instance, outcome)
     }
 
-    /// Sequences up to `room` queued commands, and returns how many it sequenced.
+    /// Sequences up to `capacity` queued commands, and returns how many it sequenced.
     ///
     /// # Errors
     /// As for [`CommandSequencer::handle_packet`].
     pub fn drain(
         &mut self,
         now: Nanos,
-        room: usize,
+        capacity: usize,
         out: &mut dyn FnMut(&[u8]),
     ) -> Result<usize, ProtocolViolation> {
-        if !self.has_waiting || room == 0 {
+        if !self.has_waiting || capacity == 0 {
             return Ok(0);
         }
-        let (mut left, mut result, waits) = (room, Ok(()), self.counters.waits);
+        let (mut left, mut result, waits) = (capacity, Ok(()), self.counters.waits);
         // The first round gives each stream an equal share, and the second hands out what is left. Otherwise
         // the gateway with the lowest id would starve the others under overload.
-        for share in [room.div_ceil(self.streams.open_mut().count().max(1)), room] {
+        for share in [capacity.div_ceil(self.streams.open_mut().count().max(1)), capacity] {
             // Reset the backlog flag and counter each round: only commands left over after the last round
             // count as waiting.
             (self.has_waiting, self.counters.waits) = (false, waits);
@@ -193,7 +193,7 @@ impl CommandSequencer {
                 result = result.and(self.handle_outcome(instance, outcome));
             }
         }
-        result.map(|()| room - left)
+        result.map(|()| capacity - left)
     }
 
     /// Sequences a command that the sequencer itself originates.
@@ -297,8 +297,8 @@ impl CommandSequencer {
         outcome: TurnOutcome,
     ) -> Result<(), ProtocolViolation> {
         self.counters.stamped += outcome.stamped as u64;
-        self.counters.waits += u64::from(outcome.lacked_room && !self.has_waiting);
-        self.has_waiting |= outcome.lacked_room;
+        self.counters.waits += u64::from(outcome.lacked_capacity && !self.has_waiting);
+        self.has_waiting |= outcome.lacked_capacity;
         if outcome.is_opened {
             self.streams.handle_opened(instance);
         }
@@ -330,10 +330,10 @@ struct CommandStreams {
 }
 
 impl CommandStreams {
-    fn resume(gateways: impl IntoIterator<Item = NodeId>, ledger: &StreamState, gap: GapConfig) -> Self {
+    fn resume(gateways: impl IntoIterator<Item = NodeId>, stream_state: &StreamState, gap: GapConfig) -> Self {
         let gateways = gateways.into_iter().map(|gateway| (gateway, Incarnation(0))).collect();
         let mut streams = Self { gateways, by_instance: BTreeMap::new(), gap };
-        for (gateway, GatewayProgress { incarnation, last }) in ledger.gateways() {
+        for (gateway, GatewayProgress { incarnation, last }) in stream_state.gateways() {
             let next = if planted(Fault::ForgetFifo) { FIRST_NUMBER } else { last + 1 };
             streams.gateways.insert(gateway, incarnation);
             streams.begin(GatewayInstance { gateway, incarnation }, next);
@@ -389,15 +389,15 @@ struct TurnOutcome {
     stamped: usize,
     is_opened: bool,
     violation: Option<ProtocolViolation>,
-    lacked_room: bool,
+    lacked_capacity: bool,
 }
 
-/// Validates and sequences up to `room` commands from one gateway instance.
+/// Validates and sequences up to `capacity` commands from one gateway instance.
 struct StampingTurn<'s> {
     schema: &'s dyn Schema,
     instance: GatewayInstance,
     now: Nanos,
-    room: usize,
+    capacity: usize,
     stamper: &'s mut Stamper,
     out: &'s mut dyn FnMut(&[u8]),
     outcome: TurnOutcome,
@@ -408,19 +408,19 @@ impl<'s> StampingTurn<'s> {
         schema: &'s dyn Schema,
         instance: GatewayInstance,
         now: Nanos,
-        room: usize,
+        capacity: usize,
         stamper: &'s mut Stamper,
         out: &'s mut dyn FnMut(&[u8]),
     ) -> Self {
-        Self { schema, instance, now, room, stamper, out, outcome: TurnOutcome::default() }
+        Self { schema, instance, now, capacity, stamper, out, outcome: TurnOutcome::default() }
     }
 
     fn stamp(&mut self, number: u64, bytes: &[u8]) -> Delivery {
         if self.outcome.violation.is_some() {
             return Delivery::Refused;
         }
-        if self.outcome.stamped == self.room {
-            self.outcome.lacked_room = true;
+        if self.outcome.stamped == self.capacity {
+            self.outcome.lacked_capacity = true;
             return Delivery::Refused;
         }
         match check_command(self.schema, self.instance, number, bytes) {

@@ -22,20 +22,20 @@ impl FrameUpdate {
 /// from the start or from a snapshot.
 #[derive(Debug)]
 pub(crate) struct CommittedState {
-    pub(crate) ledger: StreamState,
+    pub(crate) stream_state: StreamState,
     pub(crate) agenda: Box<dyn Agenda>,
 }
 
 impl CommittedState {
     /// Replaces the state with the given stream state and serialised definitions.
-    pub(crate) fn restore(&mut self, ledger: StreamState, definitions: &[u8]) {
-        self.ledger = ledger;
+    pub(crate) fn restore(&mut self, stream_state: StreamState, definitions: &[u8]) {
+        self.stream_state = stream_state;
         self.agenda.restore(definitions);
     }
 
     /// Applies the next frame.
     pub(crate) fn apply(&mut self, update: FrameUpdate) {
-        self.ledger.apply(update.entry);
+        self.stream_state.apply(update.entry);
         self.agenda.handle_committed(&update.logged);
     }
 }

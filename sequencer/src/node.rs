@@ -150,7 +150,7 @@ impl<T: Transport> SequencerNode<T> {
             leader_heartbeat: None,
             leader_heartbeat_at: Nanos(0),
             following: CommittedStream::new(Position::GENESIS, REMEMBERED_POSITIONS),
-            committed_state: CommittedState { ledger: StreamState::default(), agenda },
+            committed_state: CommittedState { stream_state: StreamState::default(), agenda },
             is_unproven: false,
             quarantined: Vec::new(),
             operator_commands: Vec::new(),
@@ -216,7 +216,7 @@ impl<T: Transport> SequencerNode<T> {
         for (from, message) in inbox {
             match message {
                 Message::Granted(grant) => self.handle_grant(now, grant),
-                Message::PrepareResponse(answer) => self.handle_prepare_response(now, &answer),
+                Message::PrepareResponse(response) => self.handle_prepare_response(now, &response),
                 Message::Leader(leading) => {
                     self.schedule_reads();
                     self.handle_leading(now, from, leading);
@@ -229,13 +229,13 @@ impl<T: Transport> SequencerNode<T> {
                         leader.snapshots.request();
                     }
                 }
-                Message::Heartbeat(present) if present.role == Role::Sequencer => {
-                    self.handle_sequencer_heartbeat(now, &present);
+                Message::Heartbeat(heartbeat) if heartbeat.role == Role::Sequencer => {
+                    self.handle_sequencer_heartbeat(now, &heartbeat);
                 }
-                Message::Heartbeat(present) if present.role == Role::Gateway => {
-                    self.are_incarnations_wanted |= present.incarnation == Incarnation(0);
+                Message::Heartbeat(heartbeat) if heartbeat.role == Role::Gateway => {
+                    self.are_incarnations_wanted |= heartbeat.incarnation == Incarnation(0);
                     if let SequencerState::Leader(leader) = &mut self.state {
-                        leader.gateway_monitor.handle_heartbeat(now, from, present.incarnation);
+                        leader.gateway_monitor.handle_heartbeat(now, from, heartbeat.incarnation);
                     }
                 }
                 _ => {}
@@ -266,7 +266,7 @@ impl<T: Transport> SequencerNode<T> {
             self.apply_committed();
             if grant.adopted == AdoptedHistory::MayLack && self.following.last() != Position::GENESIS {
                 tracing::warn!(epoch = %grant.epoch, "this process may hold discarded frames: it starts from the loggers' logs");
-                self.forget();
+                self.discard_state();
             }
             let committed = self.committed();
             tracing::info!(epoch = %grant.epoch, loggers = %grant.loggers, quorum = %grant.quorum.voters(), %committed, "granted an epoch; asking the loggers for their promises");
@@ -279,7 +279,7 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     /// Discards all state derived from the log, as if the process had just started.
-    fn forget(&mut self) {
+    fn discard_state(&mut self) {
         self.following = CommittedStream::new(Position::GENESIS, REMEMBERED_POSITIONS);
         self.committed_state.restore(StreamState::default(), &[]);
         self.is_unproven = false;
@@ -307,7 +307,7 @@ impl<T: Transport> SequencerNode<T> {
             }
         }
         if self.is_unproven {
-            self.forget();
+            self.discard_state();
         }
     }
 
@@ -318,9 +318,9 @@ impl<T: Transport> SequencerNode<T> {
         self.ports.subscription.begin_session(self.settings.names.of(StreamKind::History, epoch), next.0);
     }
 
-    fn handle_prepare_response(&mut self, now: Nanos, answer: &PrepareResponse) {
+    fn handle_prepare_response(&mut self, now: Nanos, response: &PrepareResponse) {
         if let SequencerState::Candidate(candidate) = &mut self.state {
-            candidate.candidacy.handle_response(now, answer);
+            candidate.candidacy.handle_response(now, response);
         }
     }
 
@@ -388,10 +388,10 @@ impl<T: Transport> SequencerNode<T> {
         let Self { following, ports, settings, committed_state, .. } = self;
         // Passing `GENESIS` drops all buffered uncommitted frames. The adopted log replaces them.
         following.handle_epoch(grant.epoch, Position::GENESIS);
-        let (mut present, mut adopted) = (committed_state.ledger.clone(), Vec::new());
+        let (mut stream_state, mut adopted) = (committed_state.stream_state.clone(), Vec::new());
         for (position, entry) in adopted_log.entries() {
             following.adopt(position, entry.clone());
-            present.apply(entry.entry);
+            stream_state.apply(entry.entry);
             adopted.push(entry.logged);
         }
         let session = settings.names.of(StreamKind::Sequenced, grant.epoch);
@@ -405,24 +405,23 @@ impl<T: Transport> SequencerNode<T> {
         for frame in adopted_log.tail() {
             ports.publication.publish(frame);
         }
-        let ledger = &present;
-        let mut stamper = Stamper::new(settings.node, grant.epoch, parent, ledger.timestamp());
+        let mut stamper = Stamper::new(settings.node, grant.epoch, parent, stream_state.timestamp());
         stamper.set_clock_step(clock_step);
         let gateways = settings.gateways.keys().copied();
-        let mut sequencer = CommandSequencer::new(settings.schema, stamper, gateways, ledger, settings.gap);
+        let mut sequencer = CommandSequencer::new(settings.schema, stamper, gateways, &stream_state, settings.gap);
         // The agenda catches up on steps scheduled since the log's last timestamp. A new log has none to
         // catch up on.
-        let since = if parent == Position::GENESIS { time } else { ledger.timestamp() };
-        let rules = if ledger.has_rules() { ledger.rules() } else { settings.schema.newest_rules() };
-        let log = Takeover { adopted: &adopted, rules, founded: ledger.founding_commands(), since };
+        let since = if parent == Position::GENESIS { time } else { stream_state.timestamp() };
+        let rules = if stream_state.has_rules() { stream_state.rules() } else { settings.schema.newest_rules() };
+        let log = Takeover { adopted: &adopted, rules, founded: stream_state.founding_commands(), since };
         let founding = committed_state.agenda.begin(time, log);
         sequencer.set_time_limit(committed_state.agenda.barrier());
         let is_open_stamped = grant.opening == CommitStart::AtStart;
         tracing::info!(epoch = %grant.epoch, %parent, adopted = adopted_log.len(), "epoch begun");
-        let quarantined = ledger.quarantined().to_vec();
-        let snapshots = SnapshotSchedule::new(settings.snapshots, ledger.last_snapshot().seq, now);
-        let gateway_monitor = GatewayMonitor::new(settings.silence_timeout, ledger, now);
-        let last_operator_command = ledger.last_operator_command();
+        let quarantined = stream_state.quarantined().to_vec();
+        let snapshots = SnapshotSchedule::new(settings.snapshots, stream_state.last_snapshot().seq, now);
+        let gateway_monitor = GatewayMonitor::new(settings.silence_timeout, &stream_state, now);
+        let last_operator_command = stream_state.last_operator_command();
         let leader = LeaderState {
             grant,
             parent,
@@ -432,17 +431,16 @@ impl<T: Transport> SequencerNode<T> {
             is_open_stamped,
             quarantined,
             last_operator_command,
-
             rules,
         };
         self.state = SequencerState::Leader(Box::new(leader));
-        self.stamp_epoch_start(now, &present)?;
+        self.stamp_epoch_start(now, &stream_state)?;
         self.stamp_all(now, &founding)?;
         self.next_leader_heartbeat_at = now;
         Ok(())
     }
 
-    fn stamp_epoch_start(&mut self, now: Nanos, present: &StreamState) -> anyhow::Result<()> {
+    fn stamp_epoch_start(&mut self, now: Nanos, stream_state: &StreamState) -> anyhow::Result<()> {
         let SequencerState::Leader(leader) = &self.state else { return Ok(()) };
         let (loggers, logger_count) = leader.grant.loggers.to_members();
         let start = EpochStart {
@@ -459,7 +457,7 @@ impl<T: Transport> SequencerNode<T> {
             reserved: [0; 6],
         };
         self.stamp_own(|sequencer, out| sequencer.stamp_command(now, &start, out))?;
-        if !present.has_rules() {
+        if !stream_state.has_rules() {
             let schema = self.settings.schema;
             let level = schema.name().map_or(0, |_| cluster::schema::LEVEL);
             let rules = RulesVersion { rules: schema.newest_rules(), reserved: [level, 0, 0, 0] };
@@ -502,13 +500,13 @@ impl<T: Transport> SequencerNode<T> {
                         return;
                     };
                     let SequencerState::Leader(leader) = state else { return };
-                    let room = match leader.sequencer.time_limit() <= time {
+                    let capacity = match leader.sequencer.time_limit() <= time {
                         // A scheduled step is due. Queue incoming requests until it has been sequenced, so
                         // that they cannot overtake it.
                         true => 0,
                         false => settings.max_uncommitted.saturating_sub(following.uncommitted()),
                     };
-                    let handled = leader.sequencer.handle_packet(now, instance, &packet, room, &mut |frame| {
+                    let handled = leader.sequencer.handle_packet(now, instance, &packet, capacity, &mut |frame| {
                         publication.publish(frame);
                         mismatch = mismatch.or(follow_own(following, frame));
                     });
@@ -529,7 +527,7 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     fn publish(&mut self, now: Nanos) -> anyhow::Result<usize> {
-        self.ports.publication.set_rules(self.committed_state.ledger.cluster_rules());
+        self.ports.publication.set_rules(self.committed_state.stream_state.cluster_rules());
         self.ports.publication.do_work(now).context("cannot publish the sequenced stream")
     }
 
@@ -538,13 +536,13 @@ impl<T: Transport> SequencerNode<T> {
     fn lead(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let time = self.time(now);
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
-        let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
+        let capacity = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
         let opens_now = !leader.is_open_stamped && leader.grant.started;
         leader.is_open_stamped |= opens_now;
         let waits = leader.sequencer.time_limit() <= time;
         let idle =
-            time.since(leader.sequencer.last_time()) >= self.settings.tick_interval && room > 0 && !waits;
-        let for_gateways = if waits { 0 } else { room };
+            time.since(leader.sequencer.last_time()) >= self.settings.tick_interval && capacity > 0 && !waits;
+        let for_gateways = if waits { 0 } else { capacity };
         let mut work = match self.stamp_own(|sequencer, out| sequencer.drain(now, for_gateways, out))? {
             Ok(stamped) => stamped,
             Err(violation) => {
@@ -565,7 +563,7 @@ impl<T: Transport> SequencerNode<T> {
         work += self.stamp_quarantines(now)?;
         work += self.stamp_operator_commands(now)?;
         work += self.stamp_gateway_presence(now)?;
-        work += self.stamp_snapshot_marker(now, room)? + self.request_missing_commands(now)?;
+        work += self.stamp_snapshot_marker(now, capacity)? + self.request_missing_commands(now)?;
         Ok(work)
     }
 
@@ -573,9 +571,9 @@ impl<T: Transport> SequencerNode<T> {
     /// that command.
     fn stamp_quarantines(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
-        let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
+        let capacity = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
         let news = self.quarantined.iter().find(|entry| !leader.quarantined.contains(&entry.position));
-        let Some(&Quarantine { position, by, why }) = news.filter(|_| room > 0) else { return Ok(0) };
+        let Some(&Quarantine { position, by, why }) = news.filter(|_| capacity > 0) else { return Ok(0) };
         leader.quarantined.push(position);
         let Position { epoch, seq, chain } = position;
         let body =
@@ -590,11 +588,11 @@ impl<T: Transport> SequencerNode<T> {
         let operator_commands = std::mem::take(&mut self.operator_commands);
         let mut work = 0;
         for command in &operator_commands {
-            let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
+            let capacity = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
             // Dropping the rest of the list is safe, because the supervisors resend each command until it
             // commits.
             let SequencerState::Leader(leader) = &mut self.state else { break };
-            if !leader.is_open_stamped || room == 0 {
+            if !leader.is_open_stamped || capacity == 0 {
                 break;
             }
             if command.number <= leader.last_operator_command {
@@ -632,9 +630,9 @@ impl<T: Transport> SequencerNode<T> {
     /// depends on this.
     fn stamp_gateway_presence(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &mut self.state else { return Ok(0) };
-        let room = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
+        let capacity = self.settings.max_uncommitted.saturating_sub(self.following.uncommitted());
         let Some(change) =
-            (leader.is_open_stamped && room > 0).then(|| leader.gateway_monitor.poll(now)).flatten()
+            (leader.is_open_stamped && capacity > 0).then(|| leader.gateway_monitor.poll(now)).flatten()
         else {
             return Ok(0);
         };
@@ -650,10 +648,10 @@ impl<T: Transport> SequencerNode<T> {
     }
 
     /// Sequences a `Snapshot` marker if one is due. Engines take the snapshot after executing the marker.
-    fn stamp_snapshot_marker(&mut self, now: Nanos, room: usize) -> anyhow::Result<usize> {
+    fn stamp_snapshot_marker(&mut self, now: Nanos, capacity: usize) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &self.state else { return Ok(0) };
         let at = leader.sequencer.position().seq;
-        let Some(why) = leader.snapshots.due(now, at).filter(|_| leader.is_open_stamped && room > 0) else {
+        let Some(why) = leader.snapshots.due(now, at).filter(|_| leader.is_open_stamped && capacity > 0) else {
             return Ok(0);
         };
         let body = Snapshot { why, reserved: [0; 7] };
@@ -707,14 +705,14 @@ impl<T: Transport> SequencerNode<T> {
                 operator_commands: if self.is_unproven {
                     0
                 } else {
-                    self.committed_state.ledger.last_operator_command()
+                    self.committed_state.stream_state.last_operator_command()
                 },
             };
             self.ports.control.send(Message::Leader(leading));
             if leading.open && !self.is_unproven && std::mem::take(&mut self.are_incarnations_wanted) {
                 let used = self
                     .committed_state
-                    .ledger
+                    .stream_state
                     .gateways()
                     .map(|(gateway, progress)| (gateway, progress.incarnation));
                 self.ports.control.send(Message::UsedIncarnations(used.collect()));
@@ -774,7 +772,7 @@ impl<T: Transport> SequencerNode<T> {
                     && now.since(self.leader_heartbeat_at) < self.settings.silence_timeout,
                 committed: self.committed().seq,
                 lanes: u32::try_from(gateways).unwrap_or(u32::MAX),
-                refused: counters.refused_packets,
+                refused: counters.rejected_packets,
                 closed_lanes: counters.closed_instances,
                 waits: counters.waits,
             },

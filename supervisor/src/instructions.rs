@@ -184,7 +184,7 @@ mod tests {
         signed
     }
 
-    fn refusal(verifier: &InstructionVerifier, signed: &SignedInstruction) -> Option<InstructionRefusal> {
+    fn rejection(verifier: &InstructionVerifier, signed: &SignedInstruction) -> Option<InstructionRefusal> {
         verifier.verify(NOW, signed).err().map(|(_, why)| why)
     }
 
@@ -192,20 +192,20 @@ mod tests {
     fn an_instruction_needs_the_signature_of_a_permitted_operator() {
         let (verifier, order) = (verifier(), instruction("anna", end_day("anna")));
         assert_eq!(verifier.verify(NOW, &signed(&order, &["anna"])), Ok(order.clone()));
-        assert_eq!(refusal(&verifier, &signed(&order, &[])), Some(InstructionRefusal::Unsigned));
+        assert_eq!(rejection(&verifier, &signed(&order, &[])), Some(InstructionRefusal::Unsigned));
         assert_eq!(
-            refusal(&verifier, &signed(&order, &["cleo"])),
+            rejection(&verifier, &signed(&order, &["cleo"])),
             Some(InstructionRefusal::Unsigned),
             "signed by another operator only"
         );
         assert_eq!(
-            refusal(&verifier, &signed(&order, &["dora"])),
+            rejection(&verifier, &signed(&order, &["dora"])),
             Some(InstructionRefusal::UnknownOperator(name("dora")))
         );
         let not_allowed =
             InstructionRefusal::NotAllowed { by: name("ben"), permission: OperatorPermission::Market };
         let by_ben = instruction("ben", end_day("ben"));
-        assert_eq!(refusal(&verifier, &signed(&by_ben, &["ben"])), Some(not_allowed));
+        assert_eq!(rejection(&verifier, &signed(&by_ben, &["ben"])), Some(not_allowed));
     }
 
     #[test]
@@ -214,18 +214,18 @@ mod tests {
         let good = signed(&order, &["anna"]);
         let other = signed(&Instruction { id: 10, ..order.clone() }, &["anna"]);
         let swapped = SignedInstruction { signatures: good.signatures.clone(), ..other };
-        assert_eq!(refusal(&verifier, &swapped), Some(InstructionRefusal::InvalidSignature(name("anna"))));
+        assert_eq!(rejection(&verifier, &swapped), Some(InstructionRefusal::InvalidSignature(name("anna"))));
         let foreign = Instruction { cluster: 6, ..order.clone() };
-        assert_eq!(refusal(&verifier, &signed(&foreign, &["anna"])), Some(InstructionRefusal::OtherCluster));
+        assert_eq!(rejection(&verifier, &signed(&foreign, &["anna"])), Some(InstructionRefusal::OtherCluster));
         let borrowed = instruction("anna", end_day("cleo"));
         assert_eq!(
-            refusal(&verifier, &signed(&borrowed, &["anna"])),
+            rejection(&verifier, &signed(&borrowed, &["anna"])),
             Some(InstructionRefusal::OperatorMismatch)
         );
         for until in [0, NOW.0 - 1, NOW.0 + cluster::instruction::MAX_VALIDITY.0 + 1] {
             let late = Instruction { until: Nanos(until), ..order.clone() };
             assert_eq!(
-                refusal(&verifier, &signed(&late, &["anna"])),
+                rejection(&verifier, &signed(&late, &["anna"])),
                 Some(InstructionRefusal::Expired),
                 "{until}"
             );
@@ -242,9 +242,9 @@ mod tests {
             signed(&Instruction { cluster: rehearsal.handle_grant(71), ..by_name.clone() }, &["anna"]);
         real.handle_grant(72);
         rehearsal.handle_grant(73);
-        assert_eq!(refusal(&rehearsal, &bound), None);
-        assert_eq!(refusal(&real, &bound), Some(InstructionRefusal::OtherCluster));
-        assert_eq!(refusal(&real, &signed(&by_name, &["anna"])), None, "as released consoles sign it");
+        assert_eq!(rejection(&rehearsal, &bound), None);
+        assert_eq!(rejection(&real, &bound), Some(InstructionRefusal::OtherCluster));
+        assert_eq!(rejection(&real, &signed(&by_name, &["anna"])), None, "as released consoles sign it");
     }
 
     #[test]
@@ -257,14 +257,14 @@ mod tests {
         let receipt = wire::operators::Receipt { id: 5, act: plain.any_command().unwrap().act().unwrap() };
         let given = instruction("anna", OperatorRequest::Command(plain.with_value(&receipt)));
         let proposal = |signers: &[&str]| signed(&given, signers).proposal().unwrap();
-        assert_eq!(refusal(&verifier, &signed(&proposal(&["anna"]), &[])), None);
+        assert_eq!(rejection(&verifier, &signed(&proposal(&["anna"]), &[])), None);
         assert_eq!(
-            refusal(&verifier, &signed(&proposal(&[]), &["anna"])),
+            rejection(&verifier, &signed(&proposal(&[]), &["anna"])),
             Some(InstructionRefusal::Unsigned)
         );
         let again = Instruction { id: 99, ..proposal(&["anna"]) };
         assert_eq!(
-            refusal(&verifier, &signed(&again, &[])),
+            rejection(&verifier, &signed(&again, &[])),
             Some(InstructionRefusal::Unreadable),
             "a replay"
         );
@@ -274,7 +274,7 @@ mod tests {
         let approval = command.parts().1.value().map(|Approval { id, by }| (id, by.to_string()));
         assert_eq!(approval, Some((given.id, "cleo".to_owned())));
         let claimed = signed(&approved, &["anna", "cleo"]);
-        assert_eq!(refusal(&verifier, &claimed), Some(InstructionRefusal::OperatorMismatch));
+        assert_eq!(rejection(&verifier, &claimed), Some(InstructionRefusal::OperatorMismatch));
     }
 
     #[test]
@@ -282,26 +282,26 @@ mod tests {
         let verifier = verifier();
         let drain = instruction("anna", OperatorRequest::Node(NodeOperation::Drain(NodeId(3))));
         assert_eq!(
-            refusal(&verifier, &signed(&drain, &["anna"])),
+            rejection(&verifier, &signed(&drain, &["anna"])),
             Some(InstructionRefusal::NeedsSecondOperator(OperatorPermission::Nodes))
         );
         assert_eq!(
-            refusal(&verifier, &signed(&drain, &["anna", "anna"])),
+            rejection(&verifier, &signed(&drain, &["anna", "anna"])),
             Some(InstructionRefusal::NeedsSecondOperator(OperatorPermission::Nodes))
         );
         let cleo = InstructionRefusal::NotAllowed { by: name("cleo"), permission: OperatorPermission::Nodes };
-        assert_eq!(refusal(&verifier, &signed(&drain, &["anna", "cleo"])), Some(cleo));
-        assert_eq!(refusal(&verifier, &signed(&drain, &["anna", "ben"])), None);
+        assert_eq!(rejection(&verifier, &signed(&drain, &["anna", "cleo"])), Some(cleo));
+        assert_eq!(rejection(&verifier, &signed(&drain, &["anna", "ben"])), None);
     }
 
     #[test]
     fn without_described_operators_unsigned_instructions_are_accepted_but_no_trading_orders() {
         let verifier = InstructionVerifier::new(&exchange_schema::ExchangeSchema, 5, Operators::default());
-        assert_eq!(refusal(&verifier, &signed(&instruction("anna", end_day("anna")), &[])), None);
+        assert_eq!(rejection(&verifier, &signed(&instruction("anna", end_day("anna")), &[])), None);
         let kind = wire::CommandKind::NewOrder as u8;
         let trade = OperatorRequest::Command(AdminCommand { kind, body: vec![0; 92] });
         assert_eq!(
-            refusal(&verifier, &signed(&instruction("anna", trade), &[])),
+            rejection(&verifier, &signed(&instruction("anna", trade), &[])),
             Some(InstructionRefusal::NotAnOperatorCommand(kind))
         );
     }

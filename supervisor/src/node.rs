@@ -265,7 +265,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
 impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let Self { ports, core, verifier, received, .. } = self;
-        let mut refused = Vec::new();
+        let mut rejections = Vec::new();
         let cluster_time = ports.control.cluster_time();
         core.set_clock_offset(cluster_time);
         let mut work = ports
@@ -279,7 +279,7 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
                                 let priority = instruction.request.priority(verifier.schema);
                                 core.handle_instruction(now, instruction, priority);
                             }
-                            Err((id, why)) => refused.push(Message::InstructionRefused { id, why }),
+                            Err((id, why)) => rejections.push(Message::InstructionRefused { id, why }),
                         }
                     }
                     message => core.handle_message(now, from, &message),
@@ -287,8 +287,8 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
             })
             .context("cannot receive from the control group")?;
         // Every supervisor receives the instruction, but only the leader answers.
-        for refusal in refused.into_iter().filter(|_| ports.log.may_propose()) {
-            ports.control.send(refusal);
+        for rejection in rejections.into_iter().filter(|_| ports.log.may_propose()) {
+            ports.control.send(rejection);
         }
         work += self.apply(now);
         let (hearing, lasted) = self.core.poll_hearing(now);
@@ -419,8 +419,8 @@ fn log_decision(record: &ControlRecord, core: &Supervisor) {
             tracing::info!(%epoch, loggers = %core.control().current_voters(), "epoch started: its loggers are the voters from here on");
         }
         ControlRecord::IssueIncarnation { node, logger, .. } => {
-            let life = core.control().issued_incarnation(*node).map_or(0, |issued| issued.incarnation.0);
-            tracing::info!(%node, logger, life, "a process was admitted");
+            let incarnation = core.control().issued_incarnation(*node).map_or(0, |issued| issued.incarnation.0);
+            tracing::info!(%node, logger, life = incarnation, "a process was admitted");
         }
         ControlRecord::Promote { voter, epoch } => {
             tracing::warn!(%voter, %epoch, "a logger has caught up: it votes from the next epoch on");

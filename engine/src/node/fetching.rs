@@ -37,7 +37,7 @@ impl FetchPurpose {
 #[derive(Debug)]
 pub struct StateFetcher<M> {
     thread: archive::HistoryFetcher<Replica<M>>,
-    refused: Arc<OnceLock<String>>,
+    config_conflict: Arc<OnceLock<String>>,
 }
 
 /// Finds a usable snapshot, locally or at a logger, and loads it into a replica.
@@ -49,7 +49,7 @@ struct StateLoader<M: Machine> {
     keep: usize,
     purpose: FetchPurpose,
     /// Set to the reason if a snapshot conflicts with the configuration, which is fatal for the engine.
-    refused: Arc<OnceLock<String>>,
+    config_conflict: Arc<OnceLock<String>>,
 }
 
 impl<M: Machine> StateFetcher<M> {
@@ -65,12 +65,12 @@ impl<M: Machine> StateFetcher<M> {
         keep: usize,
         purpose: FetchPurpose,
     ) -> std::io::Result<Self> {
-        let refused = Arc::new(OnceLock::new());
+        let config_conflict = Arc::new(OnceLock::new());
         let loader =
-            StateLoader::<M> { store, cluster, config, keep, purpose, refused: Arc::clone(&refused) };
+            StateLoader::<M> { store, cluster, config, keep, purpose, config_conflict: Arc::clone(&config_conflict) };
         let span =
             (purpose == FetchPurpose::DisputeReplay).then(|| tracing::info_span!(parent: None, "inquiry"));
-        Ok(Self { thread: archive::HistoryFetcher::start_within(span, loader, loggers)?, refused })
+        Ok(Self { thread: archive::HistoryFetcher::start_within(span, loader, loggers)?, config_conflict })
     }
 }
 
@@ -88,7 +88,7 @@ impl<M: Machine> HistorySource<Replica<M>> for StateFetcher<M> {
     }
 
     fn refusal(&self) -> Option<&str> {
-        self.refused.get().map(String::as_str)
+        self.config_conflict.get().map(String::as_str)
     }
 }
 
@@ -163,7 +163,7 @@ impl<M: Machine> StateLoader<M> {
     /// received.
     fn reason(&self, unfit: &Unusable<M>) -> String {
         if self.purpose == FetchPurpose::Restore && matches!(unfit, Unusable::OtherConfig(_)) {
-            let _ = self.refused.set(unfit.to_string());
+            let _ = self.config_conflict.set(unfit.to_string());
         }
         unfit.to_string()
     }
@@ -174,9 +174,9 @@ impl<M: Machine> StateLoader<M> {
 fn check_position(loggers: &[Peer], at: Position, upto: Position) -> Result<(), String> {
     let mut reason = "no logger can check whether its log holds this position".to_owned();
     for logger in loggers {
-        let answer = HistoryClient::connect(*logger, CONNECT_TIMEOUT)
+        let response = HistoryClient::connect(*logger, CONNECT_TIMEOUT)
             .and_then(|mut client| client.fetch_log(at, upto).map(|_frames| ()));
-        match answer {
+        match response {
             Ok(()) => return Ok(()),
             Err(error) => reason = error.to_string(),
         }

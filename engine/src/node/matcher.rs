@@ -383,10 +383,10 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         kept.reverse();
         let is_sparse = |mark: &&PositionDigest| mark.position.seq.0.is_multiple_of(SPARSE_MARK_INTERVAL);
         let sparse_marks = kept.iter().skip(NEWEST_MARKS).filter(is_sparse).take(SPARSE_MARKS);
-        let present = PositionDigest { position: self.replica.position(), digest: self.replica.digest() };
-        let executed = present.position != Position::GENESIS;
-        let present = (executed && present.position.seq <= committed.seq).then_some(present);
-        present
+        let current = PositionDigest { position: self.replica.position(), digest: self.replica.digest() };
+        let executed = current.position != Position::GENESIS;
+        let current = (executed && current.position.seq <= committed.seq).then_some(current);
+        current
             .into_iter()
             .chain(kept.iter().take(NEWEST_MARKS).copied())
             .chain(sparse_marks.copied())

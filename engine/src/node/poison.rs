@@ -2,8 +2,8 @@
 //! command instead of crash-looping.
 
 use std::fmt;
-use std::fs::{self, File};
-use std::io::{self, Write};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use twox_hash::XxHash3_64;
@@ -152,14 +152,7 @@ impl PoisonStore for PoisonFile {
     }
 
     fn note(&mut self, command: &PoisonCommand) -> io::Result<()> {
-        let aside = self.path.with_extension("new");
-        let mut file = File::create(&aside)?;
-        file.write_all(&encode(command))?;
-        file.sync_all()?;
-        fs::rename(&aside, &self.path)?;
-        if let Some(directory) = self.path.parent() {
-            File::open(directory)?.sync_all()?;
-        }
+        atomic_file::replace(&self.path, &self.path.with_extension("new"), &encode(command))?;
         self.command = Some(command.clone());
         Ok(())
     }

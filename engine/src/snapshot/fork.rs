@@ -98,7 +98,7 @@ impl<M: Machine> SnapshotTaker<M> for ForkSnapshotWriter {
         let pid = unsafe { libc::fork() };
         match pid {
             -1 => Err(io::Error::last_os_error()),
-            0 => run_child(pipes, parent, (machine, at), self.cluster, &self.store),
+            0 => run_child(pipes, parent, machine, at, self.cluster, &self.store),
             pid => {
                 let pid = Pid::from_raw(pid).expect("neither an error nor the child");
                 self.child = Some(Child {
@@ -186,7 +186,7 @@ impl Child {
 fn run_child(
     pipes: ChildPipes,
     parent: Pid,
-    replica: (&impl Machine, &ReplicaCheckpoint),
+    machine: &impl Machine, checkpoint: &ReplicaCheckpoint,
     cluster: u64,
     store: &SnapshotStore,
 ) -> ! {
@@ -197,7 +197,7 @@ fn run_child(
     let kept = [report.as_raw_fd(), publish.as_raw_fd()];
     let outcome = catch_unwind(AssertUnwindSafe(|| {
         isolate(parent, kept)?;
-        write_snapshot(publish, replica, cluster, store)
+        write_snapshot(publish, machine, checkpoint, cluster, store)
     }));
     let (word, content) = match outcome {
         Ok(Ok(head)) => (PUBLISHED, head.to_bytes().to_vec()),
@@ -286,11 +286,11 @@ fn avoid_parent_cores() {
 /// Writes the file, waits until it may be published, and publishes it.
 fn write_snapshot(
     mut publish: PipeReader,
-    replica: (&impl Machine, &ReplicaCheckpoint),
+    machine: &impl Machine, checkpoint: &ReplicaCheckpoint,
     cluster: u64,
     store: &SnapshotStore,
 ) -> Result<SnapshotHead, ChildError> {
-    let (head, file) = snapshots::write(replica.0, replica.1, cluster, store)?;
+    let (head, file) = snapshots::write(machine, checkpoint, cluster, store)?;
     let mut word = [0; 1];
     match publish.read_exact(&mut word) {
         Ok(()) => file.publish()?,

@@ -59,8 +59,8 @@ fn file_front(
     at: &ReplicaCheckpoint,
     cluster: u64,
 ) -> (SnapshotInfo, Vec<u8>, Vec<u8>) {
-    let mut ledger = Vec::new();
-    at.ledger.write(&mut ledger);
+    let mut stream_state = Vec::new();
+    at.ledger.write(&mut stream_state);
     let info = SnapshotInfo {
         cluster,
         machine: machine.snapshot_version(),
@@ -70,7 +70,7 @@ fn file_front(
         outbound: at.outbound,
         digest: at.digest,
     };
-    (info, ledger, machine.definitions(info.position, info.timestamp, info.outbound))
+    (info, stream_state, machine.definitions(info.position, info.timestamp, info.outbound))
 }
 
 /// Writes a machine as a snapshot into `to`, which must be empty.
@@ -80,8 +80,8 @@ pub fn write_to<W: Write + Seek>(
     cluster: u64,
     to: W,
 ) -> io::Result<(SnapshotHead, W)> {
-    let (info, ledger, definitions) = file_front(machine, at, cluster);
-    let mut to = SnapshotFileWriter::begin(to, info, &ledger, &definitions)?;
+    let (info, stream_state, definitions) = file_front(machine, at, cluster);
+    let mut to = SnapshotFileWriter::begin(to, info, &stream_state, &definitions)?;
     machine.snapshot(&mut to)?;
     to.finish()
 }
@@ -94,8 +94,8 @@ pub fn write(
     cluster: u64,
     store: &SnapshotStore,
 ) -> Result<(SnapshotHead, UnpublishedFile), archive::SnapshotError> {
-    let (info, ledger, definitions) = file_front(machine, at, cluster);
-    let mut to = store.begin(info, &ledger, &definitions)?;
+    let (info, stream_state, definitions) = file_front(machine, at, cluster);
+    let mut to = store.begin(info, &stream_state, &definitions)?;
     let written = machine.snapshot(&mut ThrottledWriter::new(&mut to));
     written.map_err(|error| to.failed(error))?;
     to.finish()
@@ -117,7 +117,7 @@ pub fn read<M: Machine>(
     if info.rules > M::NEWEST_RULES {
         return Err(UnknownRules { asked: info.rules, known: M::NEWEST_RULES }.into());
     }
-    let ledger = StreamState::read(snapshot.ledger())?;
+    let stream_state = StreamState::read(snapshot.ledger())?;
     let empty = M::new(config).map_err(Unusable::Config)?;
     let mut state = snapshot.state()?;
     let machine = match empty.restore(&mut state) {
@@ -136,5 +136,5 @@ pub fn read<M: Machine>(
     };
     let sink = EventSink::with_capacity(M::reserved_events(config));
     let SnapshotInfo { position, digest, outbound, .. } = info;
-    Ok(Replica::restore(machine, sink, ReplicaCheckpoint { position, digest, outbound, ledger }))
+    Ok(Replica::restore(machine, sink, ReplicaCheckpoint { position, digest, outbound, ledger: stream_state }))
 }

@@ -341,7 +341,7 @@ fn a_restarted_gateway_executes_nothing_twice_for_a_client_that_resets_its_numbe
         1,
         "the command of the former incarnation came too late"
     );
-    assert!(harness.core.intake.counters().refused_packets > 0);
+    assert!(harness.core.intake.counters().rejected_packets > 0);
     harness.connect_with_reset(0, 0);
     harness.settle();
     harness.expect_message(0, "35=A|34=1|141=Y");

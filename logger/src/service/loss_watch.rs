@@ -19,13 +19,25 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const RIVAL: &str = "ACKNOWLEDGED ORDERS MAY BE LOST: the other loggers commit in an epoch that this one cannot follow, so their disks have \
     gone back in time. Keep this logger's data directory, and see \"Acknowledged orders were lost\" in the runbook";
 
+/// What the writer thread reports to the [`LossWatch`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct WatchedState {
+    /// The log's last committed position.
+    pub(super) committed: Position,
+    /// Whether a leader that this logger rejects keeps committing.
+    pub(super) has_rival: bool,
+}
+
+impl WatchedState {
+    pub(super) const INITIAL: Self = Self { committed: Position::GENESIS, has_rival: false };
+}
+
 /// Receives the commit position from the writer thread, and stores it and reports losses on a background
 /// thread.
 #[derive(Clone, Debug)]
 pub(super) struct LossWatch {
     data: PathBuf,
-    /// The log's last committed position, and whether a leader that this logger rejects keeps committing.
-    state: Arc<Mutex<(Position, bool)>>,
+    state: Arc<Mutex<WatchedState>>,
     is_lost: Gauge,
 }
 
@@ -37,7 +49,7 @@ impl LossWatch {
             "1 while this logger holds committed frames that the cluster has lost without an operator's consent",
             is_lost.clone(),
         );
-        let state = Arc::new(Mutex::new((Position::GENESIS, false)));
+        let state = Arc::new(Mutex::new(WatchedState::INITIAL));
         Self { data: started.description.data_of(&started.node), state, is_lost }
     }
 
@@ -52,7 +64,7 @@ impl LossWatch {
 
     /// Passes new state to the background thread without blocking. Returns false if the lock was busy and the
     /// caller must retry.
-    pub(super) fn set(&self, state: (Position, bool)) -> bool {
+    pub(super) fn set(&self, state: WatchedState) -> bool {
         self.state.try_lock().map(|mut shared| *shared = state).is_ok()
     }
 
@@ -60,7 +72,7 @@ impl LossWatch {
         let (mut stored, mut reported) = (Position::GENESIS, None);
         loop {
             let is_last = done.requested();
-            let (committed, has_rival) = *self.state.lock().unwrap_or_else(PoisonError::into_inner);
+            let WatchedState { committed, has_rival } = *self.state.lock().unwrap_or_else(PoisonError::into_inner);
             // Ignore write errors here. Writes to the log will report a failing disk.
             if committed != stored && self.store(committed).is_ok() {
                 stored = committed;

@@ -14,7 +14,7 @@ mod scrubber;
 use self::archive_mover::ArchiveMover;
 use self::copies::Copies;
 use self::disk_threads::{DiskTasks, Freshness, MaintainedJournal, SyncMetrics, SyncSchedule};
-use self::loss_watch::LossWatch;
+use self::loss_watch::{LossWatch, WatchedState};
 use self::open::{LoggerOnDisk, Syncers};
 use self::scrubber::{ScrubbedJournal, Scrubber};
 use archive::{DamageReports, JournalEpoch};
@@ -116,7 +116,7 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
         event_epoch,
         damage,
         loss_watch,
-        watched: (Position::GENESIS, false),
+        watched: WatchedState::INITIAL,
         last_work: 0,
         drain_until: None,
     }))
@@ -188,7 +188,7 @@ struct LoggerService {
     damage: DamageReports,
     loss_watch: LossWatch,
     /// The state last passed to `loss_watch`.
-    watched: (Position, bool),
+    watched: WatchedState,
     /// The amount of work done in the last duty cycle. Zero means idle.
     last_work: usize,
     /// During shutdown, the deadline for receiving outstanding frames.
@@ -219,7 +219,7 @@ impl Duty for LoggerService {
         if let Some((stream, number)) = self.node.take_damaged() {
             self.damage.report(stream, number);
         }
-        let watched = (self.node.committed(), self.node.has_rival(now));
+        let watched = WatchedState { committed: self.node.committed(), has_rival: self.node.has_rival(now) };
         if watched != self.watched && self.loss_watch.set(watched) {
             self.watched = watched;
         }

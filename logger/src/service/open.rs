@@ -45,7 +45,6 @@ pub(super) fn open(
     let Started { description: configuration, node, .. } = started;
     let data = configuration.data_of(node);
     let cache = PageCache::read(&data)?;
-    let others = (copies, &started.shutdown);
     let mut promise_store = PromiseFile::new(&data);
     if !promise_store.holds_own_log().context("cannot tell which logger wrote this log")? {
         crate::end_incarnation(&mut promise_store, IncarnationEnd::OtherLog)
@@ -53,7 +52,7 @@ pub(super) fn open(
     }
     let options = |stream| Options { power_cut: cache.was_dropped(), ..options(started, stream) };
     let mut journal = |name: &str, stream| {
-        open_journal(&data.join(name), name, &options(stream), others, &mut promise_store)
+        open_journal(&data.join(name), name, &options(stream), copies, &started.shutdown, &mut promise_store)
     };
     let mut frames = journal("log", Stream::Frames)?;
     let mut events =
@@ -83,7 +82,7 @@ pub(super) fn open(
             let dir = frames.dir().to_owned();
             drop(frames);
             journal::begin_behind(&dir, &options(Stream::Frames), position)?;
-            frames = open_journal(&dir, "log", &options(Stream::Frames), others, &mut promise_store)?;
+            frames = open_journal(&dir, "log", &options(Stream::Frames), copies, &started.shutdown, &mut promise_store)?;
             crate::catch_up(&mut frames, &loggers, &stop)?;
         }
     }
@@ -96,7 +95,7 @@ pub(super) fn open(
         drop(events);
         let before = Position { seq: Seq(first.0 - 1), ..Position::GENESIS };
         journal::begin_behind(&dir, &options(Stream::Events), before)?;
-        events = Some(open_journal(&dir, "events", &options(Stream::Events), others, &mut promise_store)?);
+        events = Some(open_journal(&dir, "events", &options(Stream::Events), copies, &started.shutdown, &mut promise_store)?);
     }
     if let Some(Err(TailError::Gone { first })) =
         events.as_ref().map(|events| Tail::open(events.dir(), Stream::Events, 1))
@@ -145,7 +144,7 @@ fn open_journal(
     directory: &Path,
     name: &str,
     options: &Options,
-    (copies, shutdown): (&Copies, &node::Shutdown),
+    copies: &Copies, shutdown: &node::Shutdown,
     promise_store: &mut PromiseFile,
 ) -> anyhow::Result<Journal> {
     let repair = &mut |damage, found: &_| copies.repair(directory, options, damage, found, shutdown);

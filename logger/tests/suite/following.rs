@@ -347,7 +347,7 @@ fn the_writing_thread_refuses_and_counts_requests_for_archived_frames() {
         process.request_repair(Sequenced, 1, asked, 10);
         assert!(process.repaired().is_empty(), "{asked}");
     }
-    assert_eq!(process.node.refused(), 2);
+    assert_eq!(process.node.rejected_requests(), 2);
     process.request_repair(Sequenced, 1, first, 10);
     assert_eq!(process.repaired(), history.frames[first as usize - 1..][..10]);
     // The logger continues, even after a change of epoch and a restart.

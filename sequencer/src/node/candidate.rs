@@ -207,7 +207,7 @@ impl<T: Transport> SequencerNode<T> {
     /// respond, because the frames may have moved to the archive.
     fn fetch(&mut self, now: Nanos, after: Position, upto: Position, is_first: bool) {
         if after == Position::GENESIS {
-            self.forget();
+            self.discard_state();
         }
         // Re-read the committed position, which loading a snapshot may have advanced since the grant.
         let after = self.following.committed();

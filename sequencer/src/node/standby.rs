@@ -106,10 +106,10 @@ pub(super) fn restore(
     state: &mut CommittedState,
 ) -> anyhow::Result<CommittedStream<FrameUpdate>> {
     let at = snapshot.info().position;
-    let ledger =
+    let stream_state =
         cluster::StreamState::read(snapshot.ledger()).with_context(|| format!("the snapshot after {at}"))?;
-    state.restore(ledger, snapshot.definitions());
-    Ok(CommittedStream::resume(at, REMEMBERED_POSITIONS, state.ledger.epoch_info().cloned()))
+    state.restore(stream_state, snapshot.definitions());
+    Ok(CommittedStream::resume(at, REMEMBERED_POSITIONS, state.stream_state.epoch_info().cloned()))
 }
 
 /// Checks that a sequencer can start from this snapshot.

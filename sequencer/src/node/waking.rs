@@ -56,8 +56,8 @@ impl<T: Transport> SequencerNode<T> {
                 let silence = leader.gateway_monitor.next_deadline().filter(|_| leader.is_open_stamped);
                 // Set no timer for a step that is blocked on the epoch opening or on the uncommitted limit.
                 // An acknowledgement will wake the thread.
-                let has_room = self.following.uncommitted() < self.settings.max_uncommitted;
-                let step = (leader.is_open_stamped && has_room)
+                let has_capacity = self.following.uncommitted() < self.settings.max_uncommitted;
+                let step = (leader.is_open_stamped && has_capacity)
                     .then(|| self.clock_step.subtract_from(leader.sequencer.time_limit()));
                 let due =
                     asks.into_iter().chain(silence).chain(step).chain([tick, self.next_leader_heartbeat_at]);

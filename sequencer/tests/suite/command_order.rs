@@ -179,7 +179,7 @@ fn a_new_incarnation_supersedes_the_former_one_once_it_has_opened() {
     bench.send(4, old, 3, &[nth(old, 3)]).unwrap();
     assert_eq!(bench.stamped_of(old), [1, 2]);
     assert_eq!(bench.stamped_of(new), [1, 2]);
-    assert_eq!(bench.core.counters().refused_packets, 1);
+    assert_eq!(bench.core.counters().rejected_packets, 1);
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn an_unknown_gateway_is_refused() {
     let unknown = instance(9, 1);
     bench.send(0, unknown, 1, &[nth(unknown, 1)]).unwrap();
     assert_eq!(bench.stamped_of(unknown), [0u64; 0]);
-    assert_eq!(bench.core.counters().refused_packets, 1);
+    assert_eq!(bench.core.counters().rejected_packets, 1);
 }
 
 #[test]

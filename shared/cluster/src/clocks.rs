@@ -18,7 +18,7 @@ const SMALLEST_STEP: Nanos = Nanos::MILLI;
 /// node's clock or confirm a clock step.
 const READINGS: usize = 5;
 /// A logger's clock readings expire after this many heartbeat intervals without a heartbeat.
-const FORGOTTEN_AFTER: u64 = 40;
+const EXPIRES_AFTER: u64 = 40;
 
 /// By how much one clock is ahead of another, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -144,7 +144,7 @@ impl HostClocks {
     /// Records the clock reading from a logger's heartbeat. `token` identifies the logger's process.
     pub fn handle_reading(&mut self, now: Nanos, logger: NodeId, token: u64, clock: Option<Nanos>) {
         let readings = self.readings.entry(logger).or_default();
-        if readings.token != token || now.since(readings.at).0 > FORGOTTEN_AFTER * self.heartbeat_interval.0 {
+        if readings.token != token || now.since(readings.at).0 > EXPIRES_AFTER * self.heartbeat_interval.0 {
             readings.token = token;
             readings.offsets.clear();
         }
@@ -204,7 +204,7 @@ impl HostClocks {
     fn heard(&self, now: Nanos) -> impl Iterator<Item = (NodeId, &Readings)> {
         let known = self.voters.iter().filter_map(|voter| Some((*voter, self.readings.get(voter)?)));
         known.filter(move |(_, readings)| {
-            now.since(readings.at).0 <= FORGOTTEN_AFTER * self.heartbeat_interval.0
+            now.since(readings.at).0 <= EXPIRES_AFTER * self.heartbeat_interval.0
         })
     }
 

@@ -199,7 +199,7 @@ impl ControlState {
     pub fn apply(&mut self, record: &ControlRecord) -> bool {
         match record {
             ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why: _ } => {
-                self.grant(*after, *epoch, (*sequencer, *nonce), cold_start_voters)
+                self.grant(*after, *epoch, *sequencer, *nonce, cold_start_voters)
             }
             ControlRecord::Started { epoch, nonce } => self.record_start(*epoch, *nonce),
             ControlRecord::IssueIncarnation { node, token, above, logger } => {
@@ -210,7 +210,7 @@ impl ControlState {
             ControlRecord::Recover { after, loggers } => self.accept_loss(*after, loggers),
             ControlRecord::HotEngine { after, hot, why } => self.set_hot_engine(*after, *hot, *why),
             ControlRecord::Standbys { term, engine, successor, snapshot_writer } => {
-                self.set_standbys((*term, *engine), *successor, *snapshot_writer)
+                self.set_standbys(*term, *engine, *successor, *snapshot_writer)
             }
             ControlRecord::Quarantine(quarantine) => self.quarantine(*quarantine),
             ControlRecord::Instruction(instruction) => self.operators.accept(instruction),
@@ -223,7 +223,7 @@ impl ControlState {
         &mut self,
         after: Epoch,
         epoch: Epoch,
-        (sequencer, nonce): (NodeId, u64),
+        sequencer: NodeId, nonce: u64,
         cold_start_voters: &[Voter],
     ) -> bool {
         if self.epoch() != after
@@ -332,10 +332,10 @@ impl ControlState {
     /// Changes the hot engine. An appointment by the supervisors is a compare-and-set on the current term. A
     /// takeover by the successor has already happened, so it only needs to outrank the recorded engine.
     fn set_hot_engine(&mut self, after: Term, hot: HotEngine, why: ChangeReason) -> bool {
-        let present = self.hot.map_or(Term(0), |hot| hot.term);
+        let current = self.hot.map_or(Term(0), |hot| hot.term);
         let valid = match why {
             ChangeReason::TookOver => self.hot.is_some_and(|known| hot.rank() > known.rank()),
-            _ => after == present && hot.term > present,
+            _ => after == current && hot.term > current,
         };
         if valid {
             self.hot = Some(hot);
@@ -346,11 +346,11 @@ impl ControlState {
 
     fn set_standbys(
         &mut self,
-        of: (Term, NodeId),
+        term: Term, engine: NodeId,
         successor: Option<NodeId>,
         snapshot_writer: Option<NodeId>,
     ) -> bool {
-        let Some(hot) = self.hot.as_mut().filter(|hot| hot.rank() == of) else { return false };
+        let Some(hot) = self.hot.as_mut().filter(|hot| hot.rank() == (term, engine)) else { return false };
         let news = (hot.successor, hot.snapshot_writer) != (successor, snapshot_writer);
         (hot.successor, hot.snapshot_writer) = (successor, snapshot_writer);
         news

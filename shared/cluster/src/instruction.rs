@@ -136,8 +136,8 @@ impl AdminCommand {
     /// attachments.
     #[must_use]
     pub fn parts(&self) -> (&[u8], Attachments<'_>) {
-        let is_plain = AnyCommand::read(self.kind, &self.body).is_ok();
-        Attachments::split(&self.body).filter(|_| !is_plain).unwrap_or((&self.body, Attachments::NONE))
+        let is_bare_body = AnyCommand::read(self.kind, &self.body).is_ok();
+        Attachments::split(&self.body).filter(|_| !is_bare_body).unwrap_or((&self.body, Attachments::NONE))
     }
 
     /// The operators named in the command's body and in its attached receipt.

@@ -169,10 +169,10 @@ impl OperatorState {
 
     /// The first commands after number `done`, in order, as many as fit in one datagram.
     pub fn uncommitted(&self, done: u64) -> impl Iterator<Item = &OperatorCommand> {
-        let mut room = MAX_UNCOMMITTED_BYTES;
+        let mut capacity = MAX_UNCOMMITTED_BYTES;
         self.commands.iter().filter(move |command| command.number > done).take_while(move |command| {
-            let fits = command_len(&command.command) <= room;
-            room = room.saturating_sub(command_len(&command.command));
+            let fits = command_len(&command.command) <= capacity;
+            capacity = capacity.saturating_sub(command_len(&command.command));
             fits
         })
     }

@@ -409,7 +409,7 @@ impl Supervisor {
             self.announcements.extend(loss.cloned().map(Message::QuorumLost));
             self.announcements.extend(self.quarantine_announcement());
             self.announcements.extend(self.dispute_announcement());
-            self.announcements.extend(self.quarantine_refusal(now).filter(|_| self.polled_at == now));
+            self.announcements.extend(self.quarantine_rejection(now).filter(|_| self.polled_at == now));
             self.announcements.extend(self.operator_announcements(now, self.polled_at == now));
             for (node, LastHeartbeat { heartbeat, .. }) in &self.heartbeats {
                 let issued = self.control.issued_incarnation(*node);

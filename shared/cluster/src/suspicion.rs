@@ -41,8 +41,8 @@ impl SuspicionTimeout {
 
     /// The false alarm count at `now`, after decay.
     fn remembered(&self, now: Nanos) -> u32 {
-        let forgotten = now.since(self.last).0 / self.memory.0;
-        self.alarms.saturating_sub(u32::try_from(forgotten).unwrap_or(u32::MAX))
+        let expired = now.since(self.last).0 / self.memory.0;
+        self.alarms.saturating_sub(u32::try_from(expired).unwrap_or(u32::MAX))
     }
 
     /// The timeout for a node whose last heartbeat arrives now.

@@ -24,7 +24,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 
 /// The pause before connecting again to a supervisor that refused this one.
-const REFUSED_PAUSE: Duration = Duration::from_secs(1);
+const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(1);
 
 /// A request's timeout grows by one base timeout for each block of this many bytes.
 const SLOWEST_BYTES_PER_LIMIT: usize = 256 << 10;
@@ -98,9 +98,9 @@ enum CallError {
     #[error("{0}")]
     Io(#[from] io::Error),
     #[error("it refuses this supervisor: {0}")]
-    Refused(#[from] Refusal),
+    Rejected(#[from] Refusal),
     #[error("it refused this supervisor less than a second ago")]
-    RefusedLately,
+    RecentlyRejected,
     #[error("no answer within {0:?}")]
     Late(Duration),
     #[error("its reply does not match the request")]
@@ -128,7 +128,7 @@ pub(super) struct Client {
     /// which is too short to connect to a distant host. The task therefore outlives that wait, and the next
     /// attempt reuses its connection or its reply.
     pending: Option<(Vec<u8>, JoinHandle<Exchanged>)>,
-    refused_until: Option<Instant>,
+    paused_until: Option<Instant>,
 }
 
 type Exchanged = Result<(Connection, Reply), CallError>;
@@ -136,7 +136,7 @@ type Failed<E> = RPCError<u64, EmptyNode, RaftError<u64, E>>;
 
 impl Client {
     pub(super) const fn new(peers: Arc<Peers>, target: u64) -> Self {
-        Self { peers, target, connection: None, pending: None, refused_until: None }
+        Self { peers, target, connection: None, pending: None, paused_until: None }
     }
 
     /// Asks whether the peer has no log yet. Returns `None` if it does not respond.
@@ -220,8 +220,8 @@ impl Client {
     }
 
     async fn exchange(&mut self, request: &Request) -> Result<Reply, CallError> {
-        if self.refused_until.is_some_and(|until| clock_now() < until) {
-            return Err(CallError::RefusedLately);
+        if self.paused_until.is_some_and(|until| clock_now() < until) {
+            return Err(CallError::RecentlyRejected);
         }
         let bytes = encode_frame(request)?;
         loop {
@@ -236,10 +236,10 @@ impl Client {
             let exchanged = task.await.unwrap_or_else(|error| Err(io::Error::other(error).into()));
             self.pending = None;
             let (connection, reply) = exchanged?;
-            if let Reply::Refused(refusal) = reply {
-                self.refused_until = Some(clock_now() + REFUSED_PAUSE);
-                self.peers.has_met_other_lineage.fetch_or(refusal == Refusal::Lineage, Ordering::Relaxed);
-                return Err(refusal.into());
+            if let Reply::Refused(rejection) = reply {
+                self.paused_until = Some(clock_now() + PAUSE_AFTER_REJECTION);
+                self.peers.has_met_other_lineage.fetch_or(rejection == Refusal::Lineage, Ordering::Relaxed);
+                return Err(rejection.into());
             }
             self.connection = Some(connection);
             if is_own {
@@ -260,8 +260,8 @@ impl Client {
     }
 
     #[expect(clippy::result_large_err, reason = "the error is openraft's")]
-    fn remote<T, E: std::error::Error>(&self, answer: Result<T, RaftError<u64, E>>) -> Result<T, Failed<E>> {
-        answer.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
+    fn remote<T, E: std::error::Error>(&self, response: Result<T, RaftError<u64, E>>) -> Result<T, Failed<E>> {
+        response.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
     }
 }
 
@@ -285,7 +285,7 @@ async fn exchange(peers: Arc<Peers>, target: u64, idle: Option<Connection>, requ
             (mut connection, Reply::Lineage(_)) => {
                 connection.receive().await.map(|reply| (connection, reply))
             }
-            refused => Ok(refused),
+            rejected => Ok(rejected),
         }
     };
     // Scale the timeout with the request's size. In practice only snapshot chunks are large enough to matter.
@@ -324,7 +324,7 @@ impl RaftNetwork<Types> for Client {
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, Failed<openraft::error::Infallible>> {
         match self.call(&Request::Append(request), option.hard_ttl()).await {
-            Ok(Reply::Append(answer)) => self.remote(answer),
+            Ok(Reply::Append(response)) => self.remote(response),
             Ok(_) => Err(self.failed(&CallError::Mismatch, RPCTypes::AppendEntries)),
             Err(error) => Err(self.failed(&error, RPCTypes::AppendEntries)),
         }
@@ -336,7 +336,7 @@ impl RaftNetwork<Types> for Client {
         option: RPCOption,
     ) -> Result<InstallSnapshotResponse<u64>, Failed<InstallSnapshotError>> {
         match self.call(&Request::Install(request), option.hard_ttl()).await {
-            Ok(Reply::Install(answer)) => self.remote(answer),
+            Ok(Reply::Install(response)) => self.remote(response),
             Ok(_) => Err(self.failed(&CallError::Mismatch, RPCTypes::InstallSnapshot)),
             Err(error) => Err(self.failed(&error, RPCTypes::InstallSnapshot)),
         }
@@ -348,7 +348,7 @@ impl RaftNetwork<Types> for Client {
         option: RPCOption,
     ) -> Result<VoteResponse<u64>, Failed<openraft::error::Infallible>> {
         match self.call(&Request::Vote(request), option.hard_ttl()).await {
-            Ok(Reply::Vote(answer)) => self.remote(answer),
+            Ok(Reply::Vote(response)) => self.remote(response),
             Ok(_) => Err(self.failed(&CallError::Mismatch, RPCTypes::Vote)),
             Err(error) => Err(self.failed(&error, RPCTypes::Vote)),
         }

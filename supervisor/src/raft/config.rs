@@ -60,25 +60,25 @@ impl RaftLogConfig {
     /// # Errors
     /// A value is out of range or inconsistent with another.
     pub(super) fn check(&self) -> Result<(openraft::Config, SocketAddr), RaftLogError> {
-        let refused = |reason: String| Err(RaftLogError::Config(reason));
+        let invalid = |reason: String| Err(RaftLogError::Config(reason));
         let Some(&address) = self.peers.get(&self.node) else {
-            return refused(format!("supervisor {} is not among the peers", self.node));
+            return invalid(format!("supervisor {} is not among the peers", self.node));
         };
         if self.peers.contains_key(&NodeId(0)) {
-            return refused("0 is not a valid node id".into());
+            return invalid("0 is not a valid node id".into());
         }
         let Timing { heartbeat, election_min, election_max } = self.timing;
         if heartbeat < Duration::from_millis(1)
             || election_min < 3 * heartbeat
             || election_max <= election_min
         {
-            return refused(format!(
+            return invalid(format!(
                 "heartbeat {heartbeat:?}, election timeout {election_min:?} to {election_max:?}: \
                  the lower limit must be at least three heartbeats, and below the upper one"
             ));
         }
         if self.snapshot_after < 10 {
-            return refused(format!("cutting the log after {} entries is too often", self.snapshot_after));
+            return invalid(format!("cutting the log after {} entries is too often", self.snapshot_after));
         }
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let config = openraft::Config {
@@ -98,7 +98,7 @@ impl RaftLogConfig {
         };
         match config.validate() {
             Ok(config) => Ok((config, address)),
-            Err(error) => refused(error.to_string()),
+            Err(error) => invalid(error.to_string()),
         }
     }
 }

@@ -113,9 +113,9 @@ impl Connection {
         let Some(key) = key else { return Ok(Self { stream, channel: None }) };
         let (greeting, hello) = PendingHandshake::new(key, ChannelPurpose::ControlLog);
         stream.write_all(&hello).await?;
-        let mut answer = [0; HANDSHAKE_REPLY_LEN];
-        stream.read_exact(&mut answer).await?;
-        let channel = greeting.finish(&answer)?;
+        let mut response = [0; HANDSHAKE_REPLY_LEN];
+        stream.read_exact(&mut response).await?;
+        let channel = greeting.finish(&response)?;
         Ok(Self { stream, channel: Some(Box::new(channel)) })
     }
 
@@ -130,8 +130,8 @@ impl Connection {
             return Err(ChannelError::Unencrypted.into());
         }
         stream.read_exact(rest).await?;
-        let (channel, answer) = SecureChannel::accept(key, ChannelPurpose::ControlLog, &hello)?;
-        stream.write_all(&answer).await?;
+        let (channel, response) = SecureChannel::accept(key, ChannelPurpose::ControlLog, &hello)?;
+        stream.write_all(&response).await?;
         Ok(Self { stream, channel: Some(Box::new(channel)) })
     }
 

@@ -92,7 +92,7 @@ impl Disk {
         std::fs::create_dir_all(directory).map_err(io_error(directory))?;
         let path = directory.join(FILE);
         if !path.try_exists().map_err(io_error(&path))? {
-            create(directory, &path, cluster, node)?;
+            create(&path, cluster, node)?;
         }
         // Check integrity on open, so that corruption is found at startup instead of when the data is needed.
         // This reads the whole file, but the file is small.
@@ -163,7 +163,7 @@ fn builder() -> redb::Builder {
 }
 
 /// Creates an empty store atomically, by building it under a temporary name and then renaming it.
-fn create(directory: &Path, path: &Path, cluster: u64, node: u64) -> Result<(), RaftLogError> {
+fn create(path: &Path, cluster: u64, node: u64) -> Result<(), RaftLogError> {
     let io_error = |source| RaftLogError::Io { path: path.to_path_buf(), source };
     let temporary: PathBuf = path.with_extension("unborn");
     match std::fs::remove_file(&temporary) {
@@ -184,8 +184,7 @@ fn create(directory: &Path, path: &Path, cluster: u64, node: u64) -> Result<(), 
         Ok(transaction.commit()?)
     };
     fill().map_err(|error| io_error(io::Error::other(error.to_string())))?;
-    std::fs::rename(&temporary, path).map_err(io_error)?;
-    std::fs::File::open(directory).and_then(|directory| directory.sync_all()).map_err(io_error)
+    atomic_file::rename(&temporary, path).map_err(io_error)
 }
 
 /// Converts redb's errors to those that an operator has to distinguish.

@@ -40,7 +40,7 @@ pub struct RaftLog<R> {
     applied: mpsc::Receiver<Applied<R>>,
     proposals: mpsc::Sender<Payload>,
     dropped: AtomicU64,
-    refused: Arc<AtomicU64>,
+    rejected: Arc<AtomicU64>,
     view: Arc<LeadershipView>,
     peers: Arc<Peers>,
     thread: Option<Thread>,
@@ -81,14 +81,14 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
         let (started_sender, started) = std_mpsc::channel();
         let (end_guard, ended) = std_mpsc::channel();
         let view = Arc::new(LeadershipView::new(stage));
-        let refused = Arc::new(AtomicU64::new(0));
+        let rejected = Arc::new(AtomicU64::new(0));
         let ports = ThreadPorts {
             applied: applied_sender,
             proposals: proposals_receiver,
             stop: stopped,
             started: started_sender,
             view: Arc::clone(&view),
-            refused: Arc::clone(&refused),
+            rejected: Arc::clone(&rejected),
             wake,
         };
         let peers = Arc::new(Peers::new(&config, lineage));
@@ -103,7 +103,7 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
             applied,
             proposals,
             dropped: AtomicU64::new(0),
-            refused,
+            rejected,
             view,
             peers,
             thread: Some(Thread { stop, ended, handle }),
@@ -229,8 +229,8 @@ impl<R> RaftLog<R> {
 
     /// The number of refused connections: from another cluster or version, or from an unknown supervisor.
     #[must_use]
-    pub fn refused_connections(&self) -> u64 {
-        self.refused.load(Ordering::Relaxed)
+    pub fn rejected_connections(&self) -> u64 {
+        self.rejected.load(Ordering::Relaxed)
     }
 
     /// Stops Raft and closes the store, within a few seconds.

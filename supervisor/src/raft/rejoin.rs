@@ -98,12 +98,12 @@ impl Standing {
 /// The answers of one round, including this supervisor's own.
 struct Survey {
     configured: BTreeSet<u64>,
-    answers: BTreeMap<u64, Standing>,
+    responses: BTreeMap<u64, Standing>,
 }
 
 impl Survey {
     fn best(&self) -> Option<&Standing> {
-        self.answers.values().max_by_key(|standing| standing.last)
+        self.responses.values().max_by_key(|standing| standing.last)
     }
 
     fn floor(&self) -> Option<LogId> {
@@ -112,7 +112,7 @@ impl Survey {
 
     /// The term and the candidate of the highest vote.
     fn highest_vote(&self) -> (u64, u64) {
-        self.answers.values().map(|standing| rank(standing.vote)).max().unwrap_or_default()
+        self.responses.values().map(|standing| rank(standing.vote)).max().unwrap_or_default()
     }
 
     fn voters(&self) -> &[BTreeSet<u64>] {
@@ -121,23 +121,23 @@ impl Survey {
     }
 
     fn silent_voters(&self) -> BTreeSet<u64> {
-        self.voters().iter().flatten().copied().filter(|id| !self.answers.contains_key(id)).collect()
+        self.voters().iter().flatten().copied().filter(|id| !self.responses.contains_key(id)).collect()
     }
 
     /// Whether the silent voters can know nothing that matters. The latest leader or candidate must have
     /// answered, because it may still count an acknowledgement that this supervisor has forgotten.
     fn is_conclusive(&self) -> bool {
-        let may_have_forgotten = |id: &&u64| self.answers.get(id).is_none_or(|standing| !standing.has_joined);
+        let may_have_forgotten = |id: &&u64| self.responses.get(id).is_none_or(|standing| !standing.has_joined);
         let meets_every_majority =
             |voters: &BTreeSet<u64>| voters.iter().filter(may_have_forgotten).count() <= voters.len() / 2;
         let (_, candidate) = self.highest_vote();
         self.silent_voters().is_empty()
-            || self.answers.contains_key(&candidate) && self.voters().iter().all(meets_every_majority)
+            || self.responses.contains_key(&candidate) && self.voters().iter().all(meets_every_majority)
     }
 
     fn has_majority(&self) -> bool {
         let answered =
-            |voters: &BTreeSet<u64>| voters.iter().filter(|id| self.answers.contains_key(id)).count();
+            |voters: &BTreeSet<u64>| voters.iter().filter(|id| self.responses.contains_key(id)).count();
         self.voters().iter().all(|voters| answered(voters) > voters.len() / 2)
     }
 }
@@ -190,14 +190,14 @@ impl Rejoin {
     }
 
     async fn survey(&self, clients: &mut BTreeMap<u64, Client>) -> Option<Survey> {
-        let mut answers = BTreeMap::new();
+        let mut responses = BTreeMap::new();
         for (id, client) in clients {
-            answers.extend(client.standing().await.map(|standing| (*id, standing)));
+            responses.extend(client.standing().await.map(|standing| (*id, standing)));
         }
         let own = Standing::own(&self.raft, &self.peers, &self.view).await?;
-        answers.retain(|_, theirs: &mut Standing| theirs.lineage == own.lineage);
-        answers.insert(self.peers.node, own);
-        Some(Survey { configured: self.peers.ids().collect(), answers })
+        responses.retain(|_, theirs: &mut Standing| theirs.lineage == own.lineage);
+        responses.insert(self.peers.node, own);
+        Some(Survey { configured: self.peers.ids().collect(), responses })
     }
 
     async fn advance(&self, survey: &Survey) -> anyhow::Result<()> {
@@ -219,7 +219,7 @@ impl Rejoin {
             _ => return Ok(()),
         };
         self.view.stage.send_replace(Stage::CatchingUp { floor });
-        if survey.answers[&self.peers.node].last >= floor {
+        if survey.responses[&self.peers.node].last >= floor {
             if let Some(Waiver { reason }) = waiver {
                 tracing::warn!(
                     "this supervisor votes without having heard from all others; the loss was accepted by {reason}"
@@ -259,8 +259,8 @@ mod tests {
     fn is_conclusive(count: u64, joined: &[u64], new: &[u64]) -> bool {
         let old = Standing { vote: Vote::new(3, 2), has_joined: true, ..Standing::default() };
         let new = new.iter().chain(&[1]).map(|id| (*id, Standing::default()));
-        let answers = joined.iter().map(|id| (*id, old.clone())).chain(new).collect();
-        Survey { configured: (1..=count).collect(), answers }.is_conclusive()
+        let responses = joined.iter().map(|id| (*id, old.clone())).chain(new).collect();
+        Survey { configured: (1..=count).collect(), responses }.is_conclusive()
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub(super) struct ThreadPorts<R> {
     pub(super) stop: oneshot::Receiver<()>,
     pub(super) started: std_mpsc::Sender<Result<(), RaftLogError>>,
     pub(super) view: Arc<LeadershipView>,
-    pub(super) refused: Arc<AtomicU64>,
+    pub(super) rejected: Arc<AtomicU64>,
     pub(super) wake: Wake,
 }
 
@@ -69,7 +69,7 @@ pub(super) fn run<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
 
 async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports: ThreadPorts<R>) {
     let OpenedLog { config, raft: raft_config, peers, disk, listener, is_restored } = opened;
-    let ThreadPorts { applied, mut proposals, mut stop, started, view, refused, wake } = ports;
+    let ThreadPorts { applied, mut proposals, mut stop, started, view, rejected, wake } = ports;
     let lease = config.timing.election_min;
     let (applied_changed, more_applied) = watch::channel(());
     let start = async {
@@ -103,7 +103,7 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
         config.timing,
     ));
     tokio::spawn(leadership::hand_over_while_deaf(Arc::clone(&peers), Arc::clone(&view), config.timing));
-    let server = Arc::new(Server { peers, raft: raft.clone(), view: Arc::clone(&view), refused });
+    let server = Arc::new(Server { peers, raft: raft.clone(), view: Arc::clone(&view), rejected });
     tokio::spawn(server.run(listener));
     tokio::spawn(leadership::update_view(raft.clone(), Arc::clone(&view), lease, Arc::clone(&wake)));
     tokio::spawn(leadership::control_candidacy(raft.clone(), Arc::clone(&view), config.timing));

@@ -38,7 +38,7 @@ pub(super) struct Server {
     pub(super) raft: Raft,
     pub(super) view: Arc<LeadershipView>,
     /// The number of refused connections.
-    pub(super) refused: Arc<AtomicU64>,
+    pub(super) rejected: Arc<AtomicU64>,
 }
 
 impl Server {
@@ -53,7 +53,7 @@ impl Server {
                     tokio::spawn(async move {
                         match server.serve(connection, from).await {
                             Err(error) if ChannelError::from_io(&error).is_some() => {
-                                server.refuse(from, &error);
+                                server.reject(from, &error);
                             }
                             Err(error) => tracing::debug!("the connection from {from} ended: {error}"),
                             Ok(()) => {}
@@ -73,12 +73,12 @@ impl Server {
         let key = self.peers.key.as_ref();
         let mut connection = timeout(HELLO_LIMIT, Connection::accept(connection, key)).await??;
         let hello: Hello = timeout(HELLO_LIMIT, connection.receive()).await??;
-        if let Err(refusal) = self.peers.admit(hello) {
-            self.refuse(from, &refusal);
+        if let Err(rejection) = self.peers.admit(hello) {
+            self.reject(from, &rejection);
             // Closing a connection with unread data would reset it, and the refusal could be lost. So the
             // request is read first.
             let _ = timeout(HELLO_LIMIT, connection.receive::<Request>()).await?;
-            return timeout(HELLO_LIMIT, connection.send_message(&Reply::Refused(refusal))).await?;
+            return timeout(HELLO_LIMIT, connection.send_message(&Reply::Refused(rejection))).await?;
         }
         let mut lineage = None;
         loop {
@@ -88,7 +88,7 @@ impl Server {
             }
             let is_inquiry = matches!(request, Request::IsEmpty | Request::Lineage(_) | Request::Standing);
             if !is_inquiry && !self.shares(lineage).await {
-                self.refuse(from, &Refusal::Lineage);
+                self.reject(from, &Refusal::Lineage);
                 self.peers.has_met_other_lineage.store(true, Ordering::Relaxed);
                 return timeout(IDLE_LIMIT, connection.send_message(&Reply::Refused(Refusal::Lineage)))
                     .await?;
@@ -101,7 +101,7 @@ impl Server {
                     .map(drop)
                     .map_err(io::Error::other)?;
             }
-            let Some(reply) = self.answer(request).await else { return Ok(()) };
+            let Some(reply) = self.respond(request).await else { return Ok(()) };
             timeout(IDLE_LIMIT, connection.send_message(&reply)).await??;
         }
     }
@@ -121,15 +121,15 @@ impl Server {
 
     /// Counts a rejected connection. Logs only when the count is a power of two, because a rejected
     /// supervisor keeps retrying.
-    fn refuse(&self, from: SocketAddr, why: &dyn Display) {
-        let times = self.refused.fetch_add(1, Ordering::Relaxed) + 1;
+    fn reject(&self, from: SocketAddr, why: &dyn Display) {
+        let times = self.rejected.fetch_add(1, Ordering::Relaxed) + 1;
         if times.is_power_of_two() {
             tracing::warn!(times, "a supervisor at {from} is refused: {why}");
         }
     }
 
     /// Returns `None` if Raft has stopped.
-    async fn answer(&self, request: Request) -> Option<Reply> {
+    async fn respond(&self, request: Request) -> Option<Reply> {
         Some(match request {
             Request::Append(request) => {
                 self.view.handle_append();

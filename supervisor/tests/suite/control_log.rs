@@ -225,7 +225,7 @@ fn a_supervisor_of_another_cluster_is_refused() {
     cluster.start_all();
     cluster.until("both refuse each other", |members| {
         assert!(members.iter().all(|member| !member.log().is_leader()), "a vote crossed clusters");
-        members.iter().all(|member| member.log().refused_connections() > 2)
+        members.iter().all(|member| member.log().rejected_connections() > 2)
     });
     assert!(cluster.members.iter().all(|member| member.seen.is_empty()));
     cluster.stop_all();
@@ -254,7 +254,7 @@ fn a_supervisor_without_the_right_key_is_refused_and_the_others_go_on() {
         cluster.until("the others have a leader, and refusals happen on both sides", |members| {
             assert!(!members[2].log().is_leader(), "{key:?}");
             members.iter().any(|member| member.log().is_leader())
-                && [0, 2].iter().all(|at| members[*at].log().refused_connections() > 2)
+                && [0, 2].iter().all(|at| members[*at].log().rejected_connections() > 2)
         });
         assert!(cluster.members[2].seen.is_empty(), "{key:?}");
         cluster.members[2].stop();

@@ -46,7 +46,7 @@ fn new_supervisors_that_start_before_the_old_one_knows_them_wait_for_its_log() {
     cluster.members[1..].iter_mut().for_each(Member::start);
     cluster.until("they have asked for longer than an election takes", |members| {
         assert!(members[1..].iter().all(|member| member.log().leader().is_none()));
-        members[0].log().refused_connections() >= 8
+        members[0].log().rejected_connections() >= 8
     });
     configure(&mut cluster, 1, 3);
     cluster.until("the new ones vote", all_vote);

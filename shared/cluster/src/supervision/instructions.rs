@@ -67,8 +67,8 @@ impl Supervisor {
                 }
                 let known = self.instructions.received.get(&instruction.id);
                 let is_urgent = priority == Priority::Urgent;
-                let places = if is_urgent { 2 * MAX_RECEIVED } else { MAX_RECEIVED };
-                if known.is_some() || self.instructions.received.len() < places {
+                let capacity = if is_urgent { 2 * MAX_RECEIVED } else { MAX_RECEIVED };
+                if known.is_some() || self.instructions.received.len() < capacity {
                     let (first, committed) =
                         known.map_or((now, self.committed), |known| (known.first, known.committed));
                     let received = Received { instruction, is_urgent, first, last: now, committed };
@@ -129,11 +129,11 @@ impl Supervisor {
         let mut may_add_command = knows_numbers;
         let instruction = self.open_instructions(now).find(|instruction| {
             let is_command = matches!(instruction.request, OperatorRequest::Command(_));
-            let refusal = self.refusal(now, instruction);
+            let rejection = self.rejection(now, instruction);
             // Once a command is waiting for capacity, hold back later ones, so that shorter commands cannot
             // starve it.
-            may_add_command &= refusal != Some(InstructionRefusal::TooManyPending);
-            (may_add_command || !is_command) && refusal.is_none()
+            may_add_command &= rejection != Some(InstructionRefusal::TooManyPending);
+            (may_add_command || !is_command) && rejection.is_none()
         })?;
         let Instruction { id, until, by, why, .. } = *instruction;
         let at = self.record_time(now);
@@ -153,7 +153,7 @@ impl Supervisor {
     }
 
     /// The reason to reject an instruction, or `None` if it is acceptable.
-    fn refusal(&self, now: Nanos, instruction: &Instruction) -> Option<InstructionRefusal> {
+    fn rejection(&self, now: Nanos, instruction: &Instruction) -> Option<InstructionRefusal> {
         let named = |nodes: &[NodeId], node| nodes.contains(&node);
         match &instruction.request {
             _ if instruction.until < self.instructions.clock_offset.add_to(now) => {
@@ -167,7 +167,7 @@ impl Supervisor {
                     .then_some(InstructionRefusal::TooManyPending)
             }
             OperatorRequest::Node(NodeOperation::Remove(node)) => {
-                self.removal_refusal(now, instruction.id, *node)
+                self.removal_rejection(now, instruction.id, *node)
             }
             OperatorRequest::Node(NodeOperation::Return(node))
                 if self.control.operators().removed().contains(node) =>
@@ -190,7 +190,7 @@ impl Supervisor {
 
     /// The reason why `node` cannot be removed from voting now, if any. The node may already be gone from the
     /// configuration.
-    fn removal_refusal(&self, now: Nanos, id: u64, node: NodeId) -> Option<InstructionRefusal> {
+    fn removal_rejection(&self, now: Nanos, id: u64, node: NodeId) -> Option<InstructionRefusal> {
         let Roster { sequencers, engines, gateways, .. } = &self.roster;
         if [sequencers, engines, gateways].iter().any(|nodes| nodes.contains(&node)) {
             return Some(InstructionRefusal::NoVoter(node));
@@ -215,8 +215,8 @@ impl Supervisor {
             Some(Message::InstructionAccepted { id: *id, number })
         }));
         if leads {
-            let refused = self.open_instructions(now).filter_map(|instruction| {
-                let why = self.refusal(now, instruction)?;
+            let rejections = self.open_instructions(now).filter_map(|instruction| {
+                let why = self.rejection(now, instruction)?;
                 // Delay a `VoteNeeded` rejection. Heartbeats lag slightly behind the commit index, so the
                 // other loggers may yet turn out to be caught up.
                 let age = now.since(self.instructions.received.get(&instruction.id)?.first);
@@ -224,7 +224,7 @@ impl Supervisor {
                     matches!(why, InstructionRefusal::VoteNeeded(_)) && age.0 < 2 * self.timeouts.failover.0;
                 (!is_early).then_some(Message::InstructionRefused { id: instruction.id, why })
             });
-            messages.extend(refused);
+            messages.extend(rejections);
         }
         messages
     }

@@ -42,13 +42,13 @@ impl Supervisor {
     /// Quarantines the requested command if nothing prevents it.
     pub(super) fn quarantine_command(&self, now: Nanos) -> Option<ControlRecord> {
         let request = self.current_request(now)?;
-        self.refusal_reason(now, request.position).is_none().then_some(ControlRecord::Quarantine(request))
+        self.rejection_reason(now, request.position).is_none().then_some(ControlRecord::Quarantine(request))
     }
 
     /// The rejection to announce if the requested quarantine is not allowed.
-    pub(super) fn quarantine_refusal(&self, now: Nanos) -> Option<Message> {
+    pub(super) fn quarantine_rejection(&self, now: Nanos) -> Option<Message> {
         let Quarantine { position, .. } = self.current_request(now)?;
-        Some(Message::QuarantineRefused { position, why: self.refusal_reason(now, position)? })
+        Some(Message::QuarantineRefused { position, why: self.rejection_reason(now, position)? })
     }
 
     /// The operator's quarantine request, unless it has expired or was already applied.
@@ -62,7 +62,7 @@ impl Supervisor {
     /// The reason to reject quarantining the command at `position`, if any. No engine may have executed the
     /// command, or the engines would diverge permanently. Some engine must also have stopped at exactly this
     /// command, which guards against an operator's typo.
-    fn refusal_reason(&self, now: Nanos, position: Position) -> Option<QuarantineRefusal> {
+    fn rejection_reason(&self, now: Nanos, position: Position) -> Option<QuarantineRefusal> {
         let engines = self.roster.engines.iter();
         let present: Vec<_> =
             engines.filter_map(|node| Some((*node, self.heartbeat_of(now, *node)?))).collect();
@@ -191,7 +191,7 @@ mod tests {
         supervisor.handle_quarantine_request(now, Quarantine { position: other, ..request(9) });
         let elsewhere = QuarantineRefusal::StoppedElsewhere { engine: NodeId(2), at: position(9) };
         assert_eq!(
-            supervisor.quarantine_refusal(now),
+            supervisor.quarantine_rejection(now),
             Some(Message::QuarantineRefused { position: other, why: elsewhere })
         );
     }
@@ -206,7 +206,7 @@ mod tests {
         let later = Nanos(now.0 + REQUEST_VALIDITY * FAILOVER.0);
         send_heartbeats(later, &mut supervisor, &[(2, 8, Some(9))]);
         assert_eq!(
-            (supervisor.quarantine_command(later), supervisor.quarantine_refusal(later)),
+            (supervisor.quarantine_command(later), supervisor.quarantine_rejection(later)),
             (None, None)
         );
         supervisor.handle_quarantine_request(later, request(9));
@@ -223,7 +223,7 @@ mod tests {
         send_heartbeats(now, &mut supervisor, &[(2, 8, Some(9))]);
         supervisor.handle_quarantine_request(now, request(9));
         assert_eq!(
-            (supervisor.quarantine_command(now), supervisor.quarantine_refusal(now)),
+            (supervisor.quarantine_command(now), supervisor.quarantine_rejection(now)),
             (None, None),
             "it is done"
         );
@@ -235,7 +235,7 @@ mod tests {
         supervisor.handle_quarantine_request(now, request(99));
         assert_eq!(supervisor.quarantine_command(now), None);
         assert!(matches!(
-            supervisor.quarantine_refusal(now),
+            supervisor.quarantine_rejection(now),
             Some(Message::QuarantineRefused { why: QuarantineRefusal::Full, .. })
         ));
     }

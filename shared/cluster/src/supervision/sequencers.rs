@@ -34,15 +34,16 @@ impl Supervisor {
     /// Grants an epoch if there is none, or if the current sequencer must be replaced.
     pub(super) fn grant_epoch(&self, now: Nanos) -> Option<ControlRecord> {
         let Some(grant) = self.control.highest_grant() else {
-            return self.grant_to(now, ChangeReason::First, self.next_sequencer(now, None)?);
+            let (sequencer, nonce) = self.next_sequencer(now, None)?;
+return self.grant_to(now, ChangeReason::First, sequencer, nonce);
         };
         let current = (grant.sequencer, grant.nonce);
         let why = self.replacement_reason(now, grant)?;
-        let to = match why {
+        let (sequencer, nonce) = match why {
             ChangeReason::Membership => current,
             _ => self.next_sequencer(now, Some(current))?,
         };
-        self.grant_to(now, why, to)
+        self.grant_to(now, why, sequencer, nonce)
     }
 
     pub(super) fn replacement_reason(&self, now: Nanos, grant: &Grant) -> Option<ChangeReason> {
@@ -123,7 +124,7 @@ impl Supervisor {
         &self,
         now: Nanos,
         why: ChangeReason,
-        (sequencer, nonce): (NodeId, u64),
+        sequencer: NodeId, nonce: u64,
     ) -> Option<ControlRecord> {
         let voters = self.control.current_voters();
         let voting = voters.iter().filter(|voter| self.is_present(now, *voter)).count();
@@ -137,7 +138,7 @@ impl Supervisor {
         if !voters.is_empty() {
             // There is no quorum. The missing voters may still return with their acknowledged frames, so
             // continue without them only if an operator accepts the loss.
-            return self.recover(now, epoch, (sequencer, nonce));
+            return self.recover(now, epoch, sequencer, nonce);
         }
         let cold_start_voters = self.first_voters(now)?;
         Some(ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why })

@@ -99,19 +99,19 @@ impl fmt::Display for Zone {
 /// # Errors
 /// The string is not a valid time of day.
 pub fn parse_time(text: &str) -> Result<Time, String> {
-    let refused = || format!("\"{text}\" is not a time of day: write hours and minutes, as in \"17:30\"");
+    let invalid = || format!("\"{text}\" is not a time of day: write hours and minutes, as in \"17:30\"");
     let numbers = text.trim().split(':').map(|part| {
         let digits = (1..=2).contains(&part.len()) && part.bytes().all(|b| b.is_ascii_digit());
         digits.then(|| part.parse::<i8>().ok()).flatten()
     });
-    let numbers: Vec<i8> = numbers.collect::<Option<_>>().ok_or_else(refused)?;
+    let numbers: Vec<i8> = numbers.collect::<Option<_>>().ok_or_else(invalid)?;
     let (hour, minute, second) = match numbers[..] {
         [24, 0] | [24, 0, 0] => (0, 0, 0),
         [hour, minute] => (hour, minute, 0),
         [hour, minute, second] => (hour, minute, second),
-        _ => return Err(refused()),
+        _ => return Err(invalid()),
     };
-    Time::new(hour, minute, second, 0).map_err(|_| refused())
+    Time::new(hour, minute, second, 0).map_err(|_| invalid())
 }
 
 /// Parses a date: `2026-12-24`.

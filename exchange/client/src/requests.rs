@@ -204,8 +204,8 @@ impl<T> Requests<T> {
     /// Builds the next batch from as many queued chains as fit, across requests. Returns `None` if the batch
     /// should wait to fill up.
     fn next_batch(&mut self) -> Option<Batch> {
-        let (mut chains, has_room) = self.measure_batch();
-        if has_room && self.batches >= EAGER_BATCHES {
+        let (mut chains, has_capacity) = self.measure_batch();
+        if has_capacity && self.batches >= EAGER_BATCHES {
             return None;
         }
         let (mut parts, mut count, mut form) = (Vec::new(), 0, None);
@@ -362,13 +362,13 @@ impl<T> Requests<T> {
     }
 
     /// Completes a batch that has all its results or was rejected, and emits any requests that this finishes.
-    fn end_batch(&mut self, batch: &Batch, refusal: Option<&Error>) {
+    fn end_batch(&mut self, batch: &Batch, rejection: Option<&Error>) {
         self.batches -= 1;
         for part in &batch.parts {
             let Some(Pending { work: Work::Ledger(work), .. }) = self.pending.get_mut(&part.request) else {
                 continue;
             };
-            if let Some(error) = refusal {
+            if let Some(error) = rejection {
                 work.results[part.in_request..][..part.count].fill(Err(error.clone()));
             }
             work.unanswered_batches -= 1;

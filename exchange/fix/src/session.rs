@@ -135,7 +135,7 @@ impl<O: Outbox> Session<O> {
                 resend_begin: 0,
                 logon_seq: 0,
                 resend_request_seqs: Default::default(),
-                explains_refusals: false,
+                explains_rejections: false,
                 foreign_begin_string: None,
                 possible_resend: false,
                 out: Vec::new(),
@@ -247,7 +247,7 @@ impl<O: Outbox> Session<O> {
     /// explains the problem. Enable this for authenticated peers. By default, the peer is disconnected
     /// silently.
     pub fn set_explains_refusals(&mut self, explains: bool) {
-        self.core.explains_refusals = explains;
+        self.core.explains_rejections = explains;
     }
 
     /// Sends the next piece of a resend (see [`Config::resends_in_pieces`]).
@@ -362,7 +362,7 @@ impl<O: Outbox> Session<O> {
         text: Option<fmt::Arguments<'_>>,
     ) -> Result<(), NoLogonPending> {
         self.set_now(now);
-        self.core.on_refused(text)
+        self.core.on_rejected(text)
     }
 
     /// Like [`Session::refuse_logon`], for when another process may have served the peer and our sequence
@@ -380,10 +380,10 @@ impl<O: Outbox> Session<O> {
         if pending.seq != self.core.next_in {
             self.core.next_out = 1;
         }
-        let refused = self.refuse_logon(now, Some(text));
+        let rejected = self.refuse_logon(now, Some(text));
         // Consume a sequence number anyway, because some peers count a Logout regardless of its number.
         self.core.next_out = number + 1;
-        refused
+        rejected
     }
 
     /// Sends a Logout. [`Output::Disconnect`] follows once it is answered. Nothing happens unless the session
@@ -406,7 +406,7 @@ impl<O: Outbox> Session<O> {
     /// Answers the current application message with a session Reject(3). Returns false if there is none.
     pub fn reject_current(&mut self, now: Nanos, error: &FieldError) -> bool {
         self.set_now(now);
-        self.refuse_current(|core, message| core.reject_field(message, error))
+        self.reject_current_with(|core, message| core.reject_field(message, error))
     }
 
     /// Like [`Session::reject_current`], but appends `why` to the error's text.
@@ -417,7 +417,7 @@ impl<O: Outbox> Session<O> {
         why: fmt::Arguments<'_>,
     ) -> bool {
         self.set_now(now);
-        self.refuse_current(|core, message| {
+        self.reject_current_with(|core, message| {
             core.reject(message, error.reason, error.tag, format_args!("{error}: {why}"));
         })
     }
@@ -432,14 +432,16 @@ impl<O: Outbox> Session<O> {
         text: fmt::Arguments<'_>,
     ) -> bool {
         self.set_now(now);
-        self.refuse_current(|core, message| core.business_reject(message, reason, ref_id.as_bytes(), text))
+        self.reject_current_with(|core, message| {
+            core.business_reject(message, reason, ref_id.as_bytes(), text)
+        })
     }
 
     /// Answers the current application message with a BusinessMessageReject(j): its MsgType(35) is not
     /// supported (380=3). Returns false if there is none.
     pub fn unsupported_current(&mut self, now: Nanos) -> bool {
         self.set_now(now);
-        self.refuse_current(|core, message| {
+        self.reject_current_with(|core, message| {
             let kind = crate::error::Excerpt::new(message.msg_type());
             core.business_reject(
                 message,
@@ -450,11 +452,11 @@ impl<O: Outbox> Session<O> {
         })
     }
 
-    fn refuse_current(&mut self, refuse: impl FnOnce(&mut Core<O>, &Message<'_>)) -> bool {
+    fn reject_current_with(&mut self, reject: impl FnOnce(&mut Core<O>, &Message<'_>)) -> bool {
         self.receive_buffer.parse_current();
         match self.receive_buffer.message() {
             Some(message) if self.has_application_message && self.core.state == State::Active => {
-                refuse(&mut self.core, &message);
+                reject(&mut self.core, &message);
                 true
             }
             _ => false,

@@ -56,7 +56,7 @@ impl Writer {
 
 /// A placeholder for BodyLength(9), filled in once the body is written. It has three digits, as reports need.
 /// For any other length, the body has to be shifted.
-const LENGTH_ROOM: &[u8; 6] = b"9=000\x01";
+const LENGTH_PLACEHOLDER: &[u8; 6] = b"9=000\x01";
 
 /// Appends one message to `out`, and returns where the bytes that `body` has written are.
 pub(crate) fn write_message(
@@ -67,7 +67,7 @@ pub(crate) fn write_message(
     let start = out.len();
     let mut fields = Fields { buf: out };
     fields.bytes(tags::BEGIN_STRING, header.begin_string.as_bytes());
-    fields.part(LENGTH_ROOM);
+    fields.part(LENGTH_PLACEHOLDER);
     let counted_from = fields.buf.len();
     fields.bytes(tags::MSG_TYPE, header.msg_type);
     fields.u64(tags::MSG_SEQ_NUM, header.seq);
@@ -94,12 +94,12 @@ pub(crate) fn write_message(
 /// Fills in BodyLength(9), which counts from `counted_from` on, and appends CheckSum(10).
 fn close_message(out: &mut Vec<u8>, start: usize, counted_from: usize) {
     let mut text = itoa::Buffer::new();
-    let (digits, room) =
+    let (digits, placeholder) =
         (text.format(out.len() - counted_from).as_bytes(), counted_from - 4..counted_from - 1);
-    if digits.len() == room.len() {
-        out[room].copy_from_slice(digits);
+    if digits.len() == placeholder.len() {
+        out[placeholder].copy_from_slice(digits);
     } else {
-        out.splice(room, digits.iter().copied());
+        out.splice(placeholder, digits.iter().copied());
     }
     let sum = frame::check_sum(&out[start..]);
     out.extend_from_slice(&[b'1', b'0', b'=', b'0' + sum / 100, b'0' + sum / 10 % 10, b'0' + sum % 10, SOH]);

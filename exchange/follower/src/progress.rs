@@ -69,7 +69,7 @@ impl Speed {
 impl State {
     /// The highest event number in any unexpired logger status.
     fn last_held(&self, now: Nanos) -> Outbound {
-        let valid = self.held.values().filter(|(_, told)| now.since(*told) <= STATUS_LIFETIME);
+        let valid = self.held.values().filter(|(_, reported_at)| now.since(*reported_at) <= STATUS_LIFETIME);
         valid.map(|(last, _)| *last).max().unwrap_or_default()
     }
 

@@ -85,12 +85,12 @@ impl Filter {
     pub(crate) fn with_blocks(blocks: usize) -> Self {
         // Round larger filters up to whole huge pages. Each lookup probes every filter at a random offset,
         // and with ordinary pages the TLB miss costs more than the read.
-        let room = if blocks < BLOCKS_OF_HUGE_PAGE / 4 {
+        let capacity = if blocks < BLOCKS_OF_HUGE_PAGE / 4 {
             blocks
         } else {
             blocks.next_multiple_of(BLOCKS_OF_HUGE_PAGE)
         };
-        let mut all = ReservedVec::new(room, room);
+        let mut all = ReservedVec::new(capacity, capacity);
         all.resize(blocks, FilterBlock([0; 8]));
         Self(all)
     }

@@ -7,7 +7,7 @@
 use crate::checks::{self, EventSequence};
 use crate::instruments::Instruments;
 use crate::rulebook::{self, PendingEvents};
-use crate::{Fault, Inconsistent, Instrument, Limits, OrderQueue, Touched, room_for};
+use crate::{Fault, Inconsistent, Instrument, Limits, OrderQueue, Touched, capacity_for};
 use book::auction::{Auction, MarketOrders, Uncrossing};
 use book::{Direction, LadderId, Level, OrderStore, Room, Slot};
 use hashbrown::HashMap;
@@ -90,11 +90,11 @@ impl Books {
     #[must_use]
     pub fn new(limits: &Limits) -> Self {
         let pages = limits.levels / 4 + limits.instruments * 2;
-        let room = Room { orders: limits.open_orders, levels: limits.levels, pages };
+        let capacity = Room { orders: limits.open_orders, levels: limits.levels, pages };
         Self {
             sequence: EventSequence::START,
             instruments: Instruments::new(limits.instruments),
-            store: OrderStore::new(room),
+            store: OrderStore::new(capacity),
             slots: HashMap::with_capacity_and_hasher(limits.open_orders as usize, FxBuildHasher),
             pending: PendingEvents::default(),
             rules: Rules(0),
@@ -368,7 +368,7 @@ impl Books {
                         return Ok(Touched::Nothing);
                     }
                     EventData::LimitRaised(body) if body.limit == EngineLimit::RestingOrders => {
-                        self.raised_to = room_for(body.value);
+                        self.raised_to = capacity_for(body.value);
                         self.store.raise_capacity(self.raised_to);
                         return Ok(Touched::Nothing);
                     }

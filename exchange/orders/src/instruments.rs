@@ -48,11 +48,11 @@ pub(crate) struct Instruments {
 }
 
 impl Instruments {
-    pub(crate) fn new(room: u32) -> Self {
-        let room = room as usize;
+    pub(crate) fn new(capacity: u32) -> Self {
+        let capacity = capacity as usize;
         Self {
-            all: Vec::with_capacity(room),
-            indexes: HashMap::with_capacity_and_hasher(room, FxBuildHasher),
+            all: Vec::with_capacity(capacity),
+            indexes: HashMap::with_capacity_and_hasher(capacity, FxBuildHasher),
         }
     }
 

@@ -100,7 +100,7 @@ pub struct Limits {
 
 /// The open-order capacity that a view needs: the engine's limit on resting orders, plus one for the order
 /// being matched.
-fn room_for(resting_orders: u32) -> u32 {
+fn capacity_for(resting_orders: u32) -> u32 {
     resting_orders.saturating_add(1)
 }
 

@@ -9,8 +9,8 @@ use crate::executions::{ExecutionState, Executions};
 use crate::instruments::Instruments;
 use crate::order_table::OrderTable;
 use crate::{
-    Execution, Fault, Inconsistent, Instrument, Limits, OrderQueue, Outcome, State, TrackedOrder, room_for,
-    rulebook,
+    Execution, Fault, Inconsistent, Instrument, Limits, OrderQueue, Outcome, State, TrackedOrder,
+    capacity_for, rulebook,
 };
 use wire::event::{EventHeader, Filled, OrderView, Replaced, TradeSide};
 use wire::terms::{EngineLimit, Phase};
@@ -204,7 +204,7 @@ impl OrderManager {
             }
             EventData::LimitRaised(body) => {
                 if body.limit == EngineLimit::RestingOrders {
-                    self.orders.raise_limit(room_for(body.value));
+                    self.orders.raise_limit(capacity_for(body.value));
                 }
                 Ok(Outcome::Nothing)
             }

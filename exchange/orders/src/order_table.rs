@@ -63,10 +63,10 @@ pub(crate) struct OrderTable {
 impl OrderTable {
     pub(crate) fn new(limits: &Limits) -> Self {
         // Add one slot, because an order is marked finished before the oldest finished order is evicted.
-        let room = limits.open_orders as usize + limits.done_orders as usize + 1;
+        let capacity = limits.open_orders as usize + limits.done_orders as usize + 1;
         Self {
-            all: IndexMap::with_capacity_and_hasher(room, FxBuildHasher),
-            names: Map::with_capacity_and_hasher(room, FxBuildHasher),
+            all: IndexMap::with_capacity_and_hasher(capacity, FxBuildHasher),
+            names: Map::with_capacity_and_hasher(capacity, FxBuildHasher),
             done: VecDeque::with_capacity(limits.done_orders as usize + 1),
             limits: *limits,
             raised_to: 0,
@@ -157,18 +157,18 @@ impl OrderTable {
         if self.done.len() > self.limits.done_orders as usize
             && let Some(oldest) = self.done.pop_front()
         {
-            self.forget(oldest);
+            self.evict(oldest);
         }
     }
 
     /// Drops all finished orders.
     pub(crate) fn forget_done(&mut self) {
         while let Some(id) = self.done.pop_front() {
-            self.forget(id);
+            self.evict(id);
         }
     }
 
-    fn forget(&mut self, id: OrderId) {
+    fn evict(&mut self, id: OrderId) {
         if let Some(order) = self.all.swap_remove(&id) {
             self.names.remove(&(order.session, order.view.cl_ord_id));
         }

@@ -310,8 +310,8 @@ impl Coordinator {
     pub fn next_deadline(&self) -> Option<Nanos> {
         let of = |cluster: &Cluster| {
             let poll = (!cluster.is_polling).then_some(cluster.poll_at);
-            let has_room = cluster.in_flight < MAX_IN_FLIGHT;
-            let due = cluster.due.first().filter(|_| has_room).map(|(at, _)| *at);
+            let has_capacity = cluster.in_flight < MAX_IN_FLIGHT;
+            let due = cluster.due.first().filter(|_| has_capacity).map(|(at, _)| *at);
             poll.into_iter().chain(due).min()
         };
         let linking = self.pairs.values().filter(|pair| matches!(pair.state, PairState::Linking { .. }));
@@ -363,13 +363,13 @@ impl Coordinator {
         let (pair, route) =
             (self.pairs.entry(pair_of(ids)).or_default(), self.routes.entry(ids).or_default());
         let is_running = pair.state.is_running();
-        let has_room = is_running && route.transfers.len() < MAX_TRANSFERS;
-        if has_room && route.rescan_at <= now {
+        let has_capacity = is_running && route.transfers.len() < MAX_TRANSFERS;
+        if has_capacity && route.rescan_at <= now {
             (route.listed, route.rescan_at) = (0, now.saturating_add(RESCAN_INTERVAL));
         }
         let poll = PartnerPoll {
             cluster,
-            after: has_room.then_some(route.listed),
+            after: has_capacity.then_some(route.listed),
             coordinator: (is_running && can_carry).then_some(self.id),
             relies_on: back.map(|link| link.position),
         };
@@ -451,7 +451,7 @@ impl Coordinator {
                 now.saturating_add(wait.max(retry_pause(cluster.failed_polls).min(LAST_POLL_RETRY)));
             cluster.failed_polls += 1;
             if cluster.failed_polls == POLLS_UNTIL_DOWN {
-                self.forget_views(now, id);
+                self.clear_views(now, id);
             }
             return;
         };
@@ -464,7 +464,7 @@ impl Coordinator {
             // The cluster's name is new or has changed, so views obtained under its old name are invalid.
             // Poll all clusters again.
             for other in (0..self.clusters.len()).map(ClusterId) {
-                self.forget_views(now, other);
+                self.clear_views(now, other);
                 self.clusters[other.0].poll_at = now;
             }
             return;
@@ -497,7 +497,7 @@ impl Coordinator {
         }
     }
 
-    fn forget_views(&mut self, now: Nanos, id: ClusterId) {
+    fn clear_views(&mut self, now: Nanos, id: ClusterId) {
         for partner in (0..self.clusters.len()).map(ClusterId) {
             self.routes.entry([id, partner]).or_default().view = None;
             self.update_pair(now, pair_of([id, partner]));

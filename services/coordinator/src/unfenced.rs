@@ -73,7 +73,7 @@ const FORWARDED_CODE: u16 = 1;
 
 /// The error codes that reject the credit itself, so retrying is pointless. Any other error is retried: the
 /// cluster is busy, lagging or stopped, or needs an operator.
-const REFUSALS: [&str; 14] = [
+const REJECTION_CODES: [&str; 14] = [
     "accountStatus",
     "insufficientFunds",
     "invalidField",
@@ -96,7 +96,7 @@ pub(crate) fn outcome(instruction: &Instruction, response: &Response) -> Option<
     let code = body["code"].as_str().unwrap_or_default();
     match (&instruction.step, status) {
         (Step::Credit { .. }, 200) if body["Status"] == "success" => Some(Outcome::Done),
-        (Step::Credit { .. }, 400 | 403 | 409 | 422) if REFUSALS.contains(&code) => {
+        (Step::Credit { .. }, 400 | 403 | 409 | 422) if REJECTION_CODES.contains(&code) => {
             Some(Outcome::Refused(code.to_owned()))
         }
         (Step::Cancel { id }, 200) => cancelled(instruction.via()?, *id, body),

@@ -77,13 +77,13 @@ impl LocalLoggers {
     }
 
     fn read_frames(&self, mut last: Position, out: &Sender<Batch>) -> anyhow::Result<()> {
-        let mut refusals = 0;
+        let mut rejections = 0;
         for logger in self.loggers.iter().cycle() {
             let before = last;
             let Err(error) = self.read_log(*logger, &mut last, out) else { return Ok(()) };
-            let refused = matches!(error, ClientError::NotHeld { position, .. } if position == before);
-            refusals = if refused { refusals + 1 } else { 0 };
-            if refusals == self.loggers.len() {
+            let rejected = matches!(error, ClientError::NotHeld { position, .. } if position == before);
+            rejections = if rejected { rejections + 1 } else { 0 };
+            if rejections == self.loggers.len() {
                 return Err(error).context(
                     "the other site's copy does not continue what the loggers here have: either frames were given up here after a power cut, or \
                      the copy was away for longer than they keep the log. Restart it with an empty directory",

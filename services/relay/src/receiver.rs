@@ -135,7 +135,7 @@ pub fn run(settings: &Settings, shutdown: &Shutdown) -> anyhow::Result<()> {
             .await
             .with_context(|| format!("cannot listen at {}", settings.listen))?;
         tracing::info!(address = %settings.listen, cluster = settings.cluster, "waiting for the other site");
-        let mut refused = 0_u64;
+        let mut failures = 0_u64;
         while !shutdown.requested() {
             // Exit on a disk failure. After a failed sync, only a restart can establish what is really on
             // disk.
@@ -146,9 +146,9 @@ pub fn run(settings: &Settings, shutdown: &Shutdown) -> anyhow::Result<()> {
                 // The process has probably run out of file descriptors. Keep listening; the primary will
                 // reconnect.
                 Err(error) => {
-                    refused += 1;
-                    if refused.is_power_of_two() {
-                        tracing::warn!(times = refused, %error, "no connection can be accepted at the moment; retrying");
+                    failures += 1;
+                    if failures.is_power_of_two() {
+                        tracing::warn!(times = failures, %error, "no connection can be accepted at the moment; retrying");
                     }
                     tokio::time::sleep(POLL_INTERVAL).await;
                     continue;
@@ -179,7 +179,7 @@ async fn serve_connection(
         anyhow::Ok((receive_message::<Hello>(&mut from).await?, from, to))
     };
     let (hello, from, mut to) = timeout(PEER_TIMEOUT, greet).await.context("it sends nothing")??;
-    let refusal = match hello {
+    let rejection = match hello {
         Hello { version, .. } if version != VERSION => Some(format!(
             "this relay uses version {VERSION}, and that one {version}: install the same release at both sites"
         )),
@@ -188,7 +188,7 @@ async fn serve_connection(
         }
         _ => None,
     };
-    if let Some(reason) = refusal {
+    if let Some(reason) = rejection {
         tracing::warn!("a connection is refused: {reason}");
         return send_message(&mut to, &HelloReply::Refused(reason)).await;
     }

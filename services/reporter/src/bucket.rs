@@ -58,7 +58,7 @@ impl Bucket {
     /// Wraps an open object store, using its root as the folder.
     pub(crate) fn of(files: Arc<dyn ObjectStore>) -> Result<Self, StoreError> {
         let runtime = Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(StoreError::refused("a connection", "made ready"))?;
+        let runtime = runtime.map_err(StoreError::failed("a connection", "made ready"))?;
         Ok(Self { files, folder: Path::default(), runtime, shutdown: Shutdown::default() })
     }
 
@@ -91,7 +91,7 @@ impl Bucket {
                 }
                 polls_stopping += u32::from(self.shutdown.requested());
                 if polls_stopping == ABANDON_AFTER_POLLS {
-                    return Err(StoreError::refused(what, done)(Abandoned));
+                    return Err(StoreError::failed(what, done)(Abandoned));
                 }
             }
         })
@@ -111,7 +111,7 @@ impl Bucket {
 
 /// The error of a task that panicked or was cancelled.
 fn broken(error: JoinError) -> StoreError {
-    StoreError::refused("a file", "written")(io::Error::other(error))
+    StoreError::failed("a file", "written")(io::Error::other(error))
 }
 
 impl Storage for Bucket {
@@ -133,7 +133,7 @@ impl Storage for Bucket {
                     (Arc::clone(&self.files), self.at(path), PutPayload::from(bytes.clone()));
                 tasks.spawn(async move {
                     let put = to.put(&what, bytes).await;
-                    put.map(|_| ()).map_err(StoreError::refused(what, "written"))
+                    put.map(|_| ()).map_err(StoreError::failed(what, "written"))
                 });
             }
             while let Some(written) = tasks.join_next().await {
@@ -145,14 +145,14 @@ impl Storage for Bucket {
 
     fn read(&self, path: &str) -> Result<Bytes, StoreError> {
         let read = async { self.files.get(&self.at(path)).await?.bytes().await };
-        self.wait(path, "read", async { read.await.map_err(StoreError::refused(path, "read")) })
+        self.wait(path, "read", async { read.await.map_err(StoreError::failed(path, "read")) })
     }
 
     fn folders(&self, folder: &str) -> Result<Vec<String>, StoreError> {
         let within = self.at(folder);
         let listed = self.wait(folder, "listed", async {
             let listed = self.files.list_with_delimiter(Some(&within)).await;
-            listed.map_err(StoreError::refused(folder, "listed"))
+            listed.map_err(StoreError::failed(folder, "listed"))
         })?;
         Ok(listed.common_prefixes.iter().filter_map(|path| path.filename().map(str::to_owned)).collect())
     }
@@ -160,7 +160,7 @@ impl Storage for Bucket {
     fn files(&self, folder: &str) -> Result<Vec<String>, StoreError> {
         let files = self.wait(folder, "listed", async {
             let files = self.files.list(Some(&self.at(folder))).try_collect::<Vec<_>>().await;
-            files.map_err(StoreError::refused(folder, "listed"))
+            files.map_err(StoreError::failed(folder, "listed"))
         })?;
         Ok(files.iter().map(|file| self.within(&file.location)).collect())
     }

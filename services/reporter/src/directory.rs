@@ -161,17 +161,17 @@ impl Storage for Directory {
         let mut directories = BTreeSet::new();
         for file in files {
             let changed = self.create_folder(file);
-            directories.extend(changed.map_err(StoreError::refused(&file.path, "written"))?);
+            directories.extend(changed.map_err(StoreError::failed(&file.path, "written"))?);
         }
-        side_by_side(files, |file| self.put(file).map_err(StoreError::refused(&file.path, "written")))?;
+        side_by_side(files, |file| self.put(file).map_err(StoreError::failed(&file.path, "written")))?;
         let directories: Vec<_> = directories.into_iter().collect();
         side_by_side(&directories, |directory| {
-            sync(directory).map_err(StoreError::refused(directory.display(), "written"))
+            sync(directory).map_err(StoreError::failed(directory.display(), "written"))
         })
     }
 
     fn read(&self, path: &str) -> Result<Bytes, StoreError> {
-        fs::read(self.0.join(path)).map(Bytes::from).map_err(StoreError::refused(path, "read"))
+        fs::read(self.0.join(path)).map(Bytes::from).map_err(StoreError::failed(path, "read"))
     }
 
     fn stored_range(&self, path: &str) -> Option<EventRange> {
@@ -179,14 +179,14 @@ impl Storage for Directory {
     }
 
     fn folders(&self, folder: &str) -> Result<Vec<String>, StoreError> {
-        let entries = entries(&self.0.join(folder)).map_err(StoreError::refused(folder, "listed"))?;
+        let entries = entries(&self.0.join(folder)).map_err(StoreError::failed(folder, "listed"))?;
         let folders = entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
         Ok(folders.map(|entry| entry.file_name().to_string_lossy().into_owned()).collect())
     }
 
     fn files(&self, folder: &str) -> Result<Vec<String>, StoreError> {
         let mut found = Vec::new();
-        self.list(folder, &mut found).map_err(StoreError::refused(folder, "listed"))?;
+        self.list(folder, &mut found).map_err(StoreError::failed(folder, "listed"))?;
         Ok(found)
     }
 }

@@ -67,7 +67,7 @@ pub enum StoreError {
 }
 
 impl StoreError {
-    pub(crate) fn refused<E: Error + Send + Sync + 'static>(
+    pub(crate) fn failed<E: Error + Send + Sync + 'static>(
         what: impl fmt::Display,
         done: &'static str,
     ) -> impl FnOnce(E) -> Self {

@@ -73,7 +73,7 @@ impl Connection {
             hello.split_first_chunk_mut::<{ HANDSHAKE_MAGIC.len() }>().expect("it begins with the mark");
         stream.read_exact(mark)?;
         if *mark != HANDSHAKE_MAGIC {
-            return Err(refuse_unsealed(&mut stream, *mark));
+            return Err(reject_unsealed(&mut stream, *mark));
         }
         stream.read_exact(rest)?;
         let (channel, answer) = SecureChannel::accept(key, ChannelPurpose::History, &hello)?;
@@ -118,16 +118,16 @@ fn set_timeouts(stream: &TcpStream, limit: Duration) -> io::Result<()> {
 }
 
 /// Tells an unencrypted peer, in clear text, why it is rejected, and returns that reason as an error.
-fn refuse_unsealed(stream: &mut TcpStream, length: [u8; 4]) -> io::Error {
-    let refusal = ChannelError::Unencrypted;
+fn reject_unsealed(stream: &mut TcpStream, length: [u8; 4]) -> io::Error {
+    let rejection = ChannelError::Unencrypted;
     // Drain the request first: closing a socket with unread bytes would discard our response.
     let length = u64::from(u32::from_le_bytes(length)).min(MAX_LEN as u64);
     let sent = io::copy(&mut Read::take(&mut *stream, length), &mut io::sink())
         .map_err(MessageError::Io)
-        .and_then(|_| write_message(stream, &Reply::Refused(refusal.to_string())));
+        .and_then(|_| write_message(stream, &Reply::Refused(rejection.to_string())));
     // Ignore send errors, since the peer may already have disconnected.
     drop(sent);
-    refusal.into()
+    rejection.into()
 }
 
 impl Read for Connection {

@@ -104,7 +104,7 @@ impl HistoryServer {
     /// The listener failed.
     pub fn run(self, stop: &dyn Fn() -> bool) -> io::Result<()> {
         let mut open: Vec<OpenConnection> = Vec::new();
-        let mut refused = 0_u64;
+        let mut rejected = 0_u64;
         while !stop() {
             let (stream, peer) = match self.listener.accept() {
                 Ok(accepted) => accepted,
@@ -113,9 +113,9 @@ impl HistoryServer {
                 // The process is out of file descriptors or memory. Release finished connections and retry,
                 // while clients wait in the backlog.
                 Err(error) => {
-                    refused += 1;
-                    if refused.is_power_of_two() {
-                        tracing::warn!(times = refused, %error, "no connection can be accepted at the moment; trying again");
+                    rejected += 1;
+                    if rejected.is_power_of_two() {
+                        tracing::warn!(times = rejected, %error, "no connection can be accepted at the moment; trying again");
                     }
                     open.retain(|connection| !connection.thread.is_finished());
                     std::thread::park_timeout(ACCEPT_TIMEOUT);
@@ -225,7 +225,7 @@ impl HistoryServerSettings {
                         write_message(connection, &Reply::Bytes(bytes.len() as u64))?;
                         connection.write_all(&bytes)?;
                     }
-                    Err(refused) => write_message(connection, &refused)?,
+                    Err(rejected) => write_message(connection, &rejected)?,
                 },
                 Request::Salvage { are_events, first, last } => {
                     self.salvage(connection, are_events, first..=last)?;
@@ -444,7 +444,7 @@ impl HistoryServerSettings {
             return Err(Reply::Refused(format!("it was taken at {at}, after {upto}")));
         }
         for position in [upto, at] {
-            journal::holds(&self.log, position).map_err(refusal)?;
+            journal::holds(&self.log, position).map_err(rejection)?;
         }
         self.store.metadata_bytes(seq).map_err(text)
     }
@@ -502,7 +502,7 @@ impl HistoryServerSettings {
                 if let HistoryError::Journal(error) = &error {
                     self.damage.report_error(Stream::Frames, error, after.seq.0 + 1);
                 }
-                return write_message(connection, &refusal(error));
+                return write_message(connection, &rejection(error));
             }
         };
         write_message(connection, &Reply::Frames(history.left()))?;
@@ -523,7 +523,7 @@ impl HistoryServerSettings {
 }
 
 /// Converts a failure to read the log into a reply.
-fn refusal(error: HistoryError) -> Reply {
+fn rejection(error: HistoryError) -> Reply {
     match error {
         HistoryError::NotHeld { position, why } => Reply::NotHeld(position, why),
         HistoryError::Order { .. } => Reply::Refused(error.to_string()),

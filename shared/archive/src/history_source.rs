@@ -418,8 +418,8 @@ impl<F: SnapshotLoader> FetchThread<F> {
         for position in after.clone() {
             let mut frames = match client.fetch_log(position, upto) {
                 Ok(frames) => frames,
-                Err(ClientError::NotHeld { position: refused, .. })
-                    if refused == position && position != upto =>
+                Err(ClientError::NotHeld { position: rejected, .. })
+                    if rejected == position && position != upto =>
                 {
                     continue;
                 }

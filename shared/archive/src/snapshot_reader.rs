@@ -308,8 +308,8 @@ fn unpacking(section: &'static str, error: io::Error) -> SnapshotFault {
 /// Decompresses a section in memory. `need` is its expected size, which `SnapshotHead::parse` has already
 /// bounded.
 fn unpack(section: &'static str, packed: &[u8], need: u64) -> Result<Vec<u8>, SnapshotFault> {
-    let room = usize::try_from(need).expect("a head bounds it");
-    let bytes = zstd::bulk::decompress(packed, room).map_err(|error| unpacking(section, error))?;
+    let capacity = usize::try_from(need).expect("a head bounds it");
+    let bytes = zstd::bulk::decompress(packed, capacity).map_err(|error| unpacking(section, error))?;
     let have = bytes.len() as u64;
     if have == need { Ok(bytes) } else { Err(SnapshotFault::Unpacked { section, have, need }) }
 }

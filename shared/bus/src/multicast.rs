@@ -257,8 +257,8 @@ impl<S: Socket> Publication for MulticastPublication<S> {
         let requests = self.receive_requests()?;
         self.publisher.flush();
         self.publisher.handle_tick(now);
-        let (sent, had_room) = self.transmit()?;
-        let look_every = if had_room { None } else { self.socket.poll_interval() };
+        let (sent, is_drained) = self.transmit()?;
+        let look_every = if is_drained { None } else { self.socket.poll_interval() };
         self.retry_at = look_every.map(|after| now.saturating_add(after));
         let overrun = self.publisher.stats().overrun;
         if overrun > self.overrun_logged {

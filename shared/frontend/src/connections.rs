@@ -112,7 +112,7 @@ pub struct ClientConnections {
     awaiting_header: AwaitingHeader,
     /// One counter for each address with connections; each connection holds a clone.
     addresses: BTreeMap<IpAddr, Arc<()>>,
-    refusals: RefusalLog,
+    rejections: RefusalLog,
     connections: HashMap<ConnectionId, Connection, FxBuildHasher>,
     next: u64,
     /// Connections that may have more to read, though no event will say so.
@@ -146,7 +146,7 @@ impl ClientConnections {
             proxies: Proxies::default(),
             awaiting_header: AwaitingHeader::default(),
             addresses: BTreeMap::new(),
-            refusals: RefusalLog::default(),
+            rejections: RefusalLog::default(),
             connections: HashMap::default(),
             next: FIRST_CONNECTION,
             readable: VecDeque::new(),
@@ -229,7 +229,7 @@ impl ClientConnections {
                 self.read(connection, &mut handle);
             }
         }
-        self.awaiting_header.expire(now, &mut self.refusals);
+        self.awaiting_header.expire(now, &mut self.rejections);
         for (connection, change) in std::mem::take(&mut self.send_changes) {
             work += 1;
             let event = match change {
@@ -360,7 +360,7 @@ impl ClientConnections {
         connection: ConnectionId,
         handle: &mut impl FnMut(&mut Self, ConnectionId, ClientEvent<'_>),
     ) {
-        let Some(mut accepted) = self.awaiting_header.read(self.now, connection, &mut self.refusals) else {
+        let Some(mut accepted) = self.awaiting_header.read(self.now, connection, &mut self.rejections) else {
             return;
         };
         let peer = accepted.address;
@@ -383,7 +383,7 @@ impl ClientConnections {
         let counter = Arc::clone(self.addresses.entry(address).or_default());
         // The map and `counter` hold a clone each; neither is a connection.
         if Arc::strong_count(&counter) - 2 >= self.limits.per_address {
-            self.refusals.log_refusal(self.now, ConnectionRefusal::TooManyFromAddress, address, &[]);
+            self.rejections.log_refusal(self.now, ConnectionRefusal::TooManyFromAddress, address, &[]);
             return Ok(());
         }
         stream.set_nodelay(true)?;
@@ -462,7 +462,7 @@ impl ClientConnections {
                 }
                 Err(error) => {
                     if error.kind() == io::ErrorKind::InvalidData {
-                        self.refusals.log_tls_error(self.now, address, &error);
+                        self.rejections.log_tls_error(self.now, address, &error);
                     }
                     self.drop_lost(connection);
                     is_readable = false;

@@ -73,10 +73,10 @@ impl fmt::Display for ConnectionRefusal {
 
 /// Logs refusals, at most one of each reason a second.
 #[derive(Debug, Default)]
-pub struct RefusalLog(BTreeMap<ConnectionRefusal, LoggedRefusal>);
+pub struct RefusalLog(BTreeMap<ConnectionRefusal, LoggedRejection>);
 
 #[derive(Debug, Default)]
-struct LoggedRefusal {
+struct LoggedRejection {
     /// When the next line may be written.
     next: Nanos,
     unlogged: u64,
@@ -84,8 +84,8 @@ struct LoggedRefusal {
 
 impl RefusalLog {
     /// Returns whether a line is due, with the number of refusals since the last one that were not logged.
-    fn due(&mut self, now: Nanos, refusal: ConnectionRefusal) -> Option<u64> {
-        let logged = self.0.entry(refusal).or_default();
+    fn due(&mut self, now: Nanos, rejection: ConnectionRefusal) -> Option<u64> {
+        let logged = self.0.entry(rejection).or_default();
         if now < logged.next {
             logged.unlogged += 1;
             return None;
@@ -95,10 +95,10 @@ impl RefusalLog {
     }
 
     /// Logs a refused connection. `client` is the CompID that it gave, if any.
-    pub fn log_refusal(&mut self, now: Nanos, refusal: ConnectionRefusal, from: IpAddr, client: &[u8]) {
-        if let Some(unlogged) = self.due(now, refusal) {
+    pub fn log_refusal(&mut self, now: Nanos, rejection: ConnectionRefusal, from: IpAddr, client: &[u8]) {
+        if let Some(unlogged) = self.due(now, rejection) {
             let client = Printable(client);
-            tracing::warn!(%from, %client, unsaid = unlogged, "rejected a connection: {refusal}");
+            tracing::warn!(%from, %client, unsaid = unlogged, "rejected a connection: {rejection}");
         }
     }
 

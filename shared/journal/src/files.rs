@@ -220,15 +220,15 @@ pub(crate) fn open_to_write(path: &Path) -> Result<File, JournalError> {
     let open = || File::options().read(true).write(true).open(path).map_err(io_at("open", path));
     let file = open()?;
     let len = file.metadata().map_err(io_at("look at", path))?.len();
-    let refuse = |source| allocation_error(dir, len, "allocate", path, source);
+    let fail = |source| allocation_error(dir, len, "allocate", path, source);
     if FileSystem::of(dir).map_err(io_at("look at", dir))? == FileSystem::Btrfs {
         if ioctl_getflags(&file).is_ok_and(|flags| flags.contains(IFlags::NOCOW)) {
             return Ok(file);
         }
-        replace_by_copy(path).map_err(refuse)?;
+        replace_by_copy(path).map_err(fail)?;
         return open();
     }
-    allocate_holes(&file, len).map_err(refuse)?;
+    allocate_holes(&file, len).map_err(fail)?;
     Ok(file)
 }
 

@@ -134,10 +134,10 @@ pub fn link_archive(
     name: &Path,
     earlier: EarlierArchive,
 ) -> Result<PathBuf, JournalError> {
-    let refuse =
+    let fail =
         |kind, text: String, path: &Path| Err(io_at("use the archive", path)(io::Error::new(kind, text)));
     if !root.is_dir() {
-        return refuse(
+        return fail(
             ErrorKind::NotFound,
             "there is no such directory: is its disk mounted?".to_owned(),
             root,
@@ -152,10 +152,10 @@ pub fn link_archive(
                 link.display(),
                 root.display()
             );
-            refuse(ErrorKind::InvalidInput, text, &store)
+            fail(ErrorKind::InvalidInput, text, &store)
         }
         Ok(store) if store.is_dir() => Ok(store),
-        Ok(store) => refuse(
+        Ok(store) => fail(
             ErrorKind::NotFound,
             "this archive is not there any more: is its disk mounted?".to_owned(),
             &store,
@@ -167,7 +167,7 @@ pub fn link_archive(
             };
             let is_free = |path: &PathBuf| earlier == EarlierArchive::Continue || !path.exists();
             let Some(store) = (1..MAX_EARLIER_STORES).map(numbered).find(is_free) else {
-                return refuse(ErrorKind::AlreadyExists, "too many archives are there".to_owned(), &wanted);
+                return fail(ErrorKind::AlreadyExists, "too many archives are there".to_owned(), &wanted);
             };
             std::fs::create_dir_all(&store).map_err(io_at("create", &store))?;
             for above in store.ancestors().skip(1).take_while(|above| above.starts_with(root)) {
@@ -314,7 +314,7 @@ impl Damage {
 
 fn set_aside(dir: &Path, Damage { first, mut kept, .. }: Damage) -> Result<SetAside, JournalError> {
     let _lock = Lock::take(dir)?;
-    let into = make_room(dir)?;
+    let into = create_damage_folder(dir)?;
     let seals = dir.join(seals::NAME);
     if seals.is_file() {
         files::copy_allocated(&seals, &into.join(seals::NAME)).map_err(io_at("copy", &seals))?;
@@ -360,7 +360,7 @@ fn set_aside(dir: &Path, Damage { first, mut kept, .. }: Damage) -> Result<SetAs
 }
 
 /// Creates a new directory within `damaged/`.
-fn make_room(dir: &Path) -> Result<PathBuf, JournalError> {
+fn create_damage_folder(dir: &Path) -> Result<PathBuf, JournalError> {
     let damaged = dir.join(DAMAGED);
     std::fs::create_dir_all(&damaged).map_err(io_at("create", &damaged))?;
     let into = (1..).map(|nth: u64| damaged.join(nth.to_string())).find(|path| !path.exists());

@@ -201,14 +201,14 @@ impl SegmentReader {
             return Err(JournalError::Short { file: path.into(), have, need: HEADER_LEN as u64 });
         }
         file.read_exact_at(&mut bytes, 0).map_err(io_at("read", path))?;
-        let refuse = |fault| JournalError::Header { file: path.into(), fault };
+        let fail = |fault| JournalError::Header { file: path.into(), fault };
         let header = match Header::of(&bytes) {
             Ok(header) => header,
             Err(HeaderFault::Empty) => return Ok(None),
-            Err(fault) => return Err(refuse(fault)),
+            Err(fault) => return Err(fail(fault)),
         };
         if header.first() != first {
-            return Err(refuse(HeaderFault::Name { found: header.first() }));
+            return Err(fail(HeaderFault::Name { found: header.first() }));
         }
         if have != header.segment_len {
             return Err(JournalError::Short { file: path.into(), have, need: header.segment_len });

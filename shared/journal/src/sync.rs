@@ -553,8 +553,8 @@ impl Syncer {
         if !shared.has_failed_sync() {
             return Ok(());
         }
-        let forgotten = shared.watermark.forget_failure(shared.synced());
-        forgotten.map_err(|source| shared.fail(&io_at("write", shared.watermark.path())(source)))
+        let cleared = shared.watermark.clear_failure(shared.synced());
+        cleared.map_err(|source| shared.fail(&io_at("write", shared.watermark.path())(source)))
     }
 
     /// Preallocates the next segment unless a spare already exists, so that the writer can roll over without

@@ -86,7 +86,7 @@ impl Watermark {
         self.file.sync_data()
     }
 
-    /// Sets the failed-sync marker. Later watermark updates preserve it until [`Watermark::forget_failure`]
+    /// Sets the failed-sync marker. Later watermark updates preserve it until [`Watermark::clear_failure`]
     /// is called.
     pub(crate) fn note_failure(&self, number: u64) {
         self.has_failed.store(true, Ordering::Release);
@@ -101,7 +101,7 @@ impl Watermark {
     }
 
     /// Clears the failed-sync marker. The caller must already have handled the possible data loss.
-    pub(crate) fn forget_failure(&self, number: u64) -> io::Result<()> {
+    pub(crate) fn clear_failure(&self, number: u64) -> io::Result<()> {
         self.has_failed.store(false, Ordering::Release);
         self.write(number)?;
         self.sync()
@@ -156,7 +156,7 @@ mod tests {
         let mark = Watermark::open(dir.path(), SYNCED).unwrap();
         mark.write(10).unwrap();
         assert!(mark.has_failed() && has_failed_sync(dir.path()), "the next process still sees it");
-        mark.forget_failure(10).unwrap();
+        mark.clear_failure(10).unwrap();
         assert_eq!((has_failed_sync(dir.path()), read(dir.path())), (false, Some(10)));
         note_failed_sync(dir.path());
         assert_eq!((has_failed_sync(dir.path()), read(dir.path())), (true, Some(10)));

@@ -7,7 +7,7 @@
 use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
 use crate::{decimal, tags, timestamp};
-use plain::PlainFields;
+use plain::FastPathFields;
 
 mod fix42;
 mod fix44;
@@ -82,11 +82,7 @@ pub struct MessageRule {
 
 impl MessageRule {
     /// A message type without ignored fields and groups.
-    const fn plain(
-        msg_type: &'static str,
-        required: &'static [u32],
-        optional: &'static [u32],
-    ) -> MessageRule {
+    const fn new(msg_type: &'static str, required: &'static [u32], optional: &'static [u32]) -> MessageRule {
         MessageRule { msg_type, required, optional, ignored: &[], groups: &[] }
     }
 
@@ -162,7 +158,7 @@ impl Dictionary {
     #[doc(hidden)]
     pub fn low_tags_of(&self, msg_type: u8) -> Option<(u64, u64)> {
         let index = self.heard.iter().position(|rule| rule.msg_type.as_bytes() == [msg_type])?;
-        PlainFields::find(self, index)?.low_tags()
+        FastPathFields::find(self, index)?.low_tags()
     }
 
     /// Whether `value` is valid for the standard field `tag`.
@@ -184,8 +180,8 @@ impl Dictionary {
     /// then that no required field is missing.
     pub fn check(&self, message: &Message<'_>) -> Result<(), FieldError> {
         let index = self.rule_index(message.msg_type());
-        let plain = index.and_then(|index| PlainFields::find(self, index));
-        if plain.is_some_and(|plain| plain.accept(self, message)) {
+        let fast_path = index.and_then(|index| FastPathFields::find(self, index));
+        if fast_path.is_some_and(|fields| fields.accept(self, message)) {
             return Ok(());
         }
         self.check_fully(message, index.map(|index| &self.heard[index]))

@@ -101,7 +101,7 @@ pub(super) struct Core<O> {
     /// MsgSeqNum(34) of our last ResendRequests on this connection; 0: none.
     pub(super) resend_request_seqs: [u64; TRACKED_RESEND_REQUESTS],
     /// Whether a Logout explains to the peer why its first message is refused.
-    pub(super) explains_refusals: bool,
+    pub(super) explains_rejections: bool,
     /// Overrides our BeginString(8) while rejecting a peer that uses another FIX version.
     pub(super) foreign_begin_string: Option<&'static str>,
     /// Whether messages may have been sent before under other numbers, so that they carry PossResend(97)=Y.
@@ -194,14 +194,14 @@ impl<O: Outbox> Core<O> {
 
     /// For an acceptor: rejects a Logon that fails the CompID or SendingTime check. Returns whether it was
     /// rejected.
-    pub(super) fn refuse_foreign_logon(&mut self, message: &Message<'_>) -> bool {
+    pub(super) fn reject_foreign_logon(&mut self, message: &Message<'_>) -> bool {
         let Err(error) = self.check_identity(message) else { return false };
         let why = error.reason();
         match error {
-            IdentityError::Field(error) => self.refuse_first_message(why, format_args!("{error}")),
+            IdentityError::Field(error) => self.reject_first_message(why, format_args!("{error}")),
             IdentityError::CompId { tag, got } => {
                 let name = tags::name(tag).unwrap_or_default();
-                self.refuse_first_message(
+                self.reject_first_message(
                     why,
                     format_args!("{name}({tag})={got} is not the one of this session"),
                 );
@@ -212,15 +212,15 @@ impl<O: Outbox> Core<O> {
                 let text = format_args!(
                     "SendingTime(52)={got} is too far from our clock {clock}: set the clock, or the time zone (52 is in UTC)"
                 );
-                self.refuse_first_message(why, text);
+                self.reject_first_message(why, text);
             }
         }
         true
     }
 
     /// Disconnects a peer whose first message is refused. A Logout says why if the driver has allowed that.
-    pub(super) fn refuse_first_message(&mut self, why: DisconnectReason, text: fmt::Arguments<'_>) {
-        if self.explains_refusals {
+    pub(super) fn reject_first_message(&mut self, why: DisconnectReason, text: fmt::Arguments<'_>) {
+        if self.explains_rejections {
             self.logout_and_close(why, text);
         } else {
             self.close(why);
@@ -281,7 +281,7 @@ impl<O: Outbox> Core<O> {
         };
         if let Err(error) = self.check_identity(message) {
             self.count_received(seq);
-            self.refuse_foreign_message(message, error);
+            self.reject_foreign_message(message, error);
             return MessageOutcome::None;
         }
         let kind = message.msg_type();
@@ -322,7 +322,7 @@ impl<O: Outbox> Core<O> {
         self.handle_in_sequence(message)
     }
 
-    fn refuse_foreign_message(&mut self, message: &Message<'_>, error: IdentityError) {
+    fn reject_foreign_message(&mut self, message: &Message<'_>, error: IdentityError) {
         match error {
             IdentityError::Field(error) => self.reject_field(message, &error),
             IdentityError::CompId { tag, got } => {

@@ -87,7 +87,7 @@ impl<O: Outbox> Core<O> {
     }
 
     /// Handles an acceptor's first message. A peer that does not match this session is disconnected silently,
-    /// unless `explains_refusals` is set.
+    /// unless `explains_rejections` is set.
     pub(super) fn on_first_message(&mut self, message: &Message<'_>) -> MessageOutcome {
         if message.msg_type() != msg_type::LOGON.as_bytes() {
             self.close(DisconnectReason::NotLogon);
@@ -98,16 +98,16 @@ impl<O: Outbox> Core<O> {
             self.target.extend_from_slice(message.get(tags::SENDER_COMP_ID).unwrap_or_default());
         }
         if !self.has_own_begin_string(message) {
-            self.refuse_version(message);
+            self.reject_version(message);
             return MessageOutcome::None;
         }
-        if self.refuse_foreign_logon(message) {
+        if self.reject_foreign_logon(message) {
             return MessageOutcome::None;
         }
         let seq = match message.seq() {
             Ok(seq) => seq,
             Err(error) => {
-                self.refuse_first_message(DisconnectReason::NoSeqNum, format_args!("{error}"));
+                self.reject_first_message(DisconnectReason::NoSeqNum, format_args!("{error}"));
                 return MessageOutcome::None;
             }
         };
@@ -125,13 +125,13 @@ impl<O: Outbox> Core<O> {
 
     /// Rejects a Logon with the wrong FIX version. The Logout uses the peer's BeginString, so that the peer
     /// can parse it.
-    fn refuse_version(&mut self, message: &Message<'_>) {
+    fn reject_version(&mut self, message: &Message<'_>) {
         let ours = self.config.version;
         let (got, expected) = (Excerpt::new(message.begin_string()), ours.begin_string());
         self.foreign_begin_string = Version::standard_begin_string(message.begin_string());
         let text =
             format_args!("BeginString(8)={got} is not the version of this session: it uses {expected}");
-        self.refuse_first_message(DisconnectReason::BeginString, text);
+        self.reject_first_message(DisconnectReason::BeginString, text);
         self.foreign_begin_string = None;
     }
 
@@ -225,7 +225,7 @@ impl<O: Outbox> Core<O> {
         Ok(())
     }
 
-    pub(super) fn on_refused(&mut self, text: Option<fmt::Arguments<'_>>) -> Result<(), NoLogonPending> {
+    pub(super) fn on_rejected(&mut self, text: Option<fmt::Arguments<'_>>) -> Result<(), NoLogonPending> {
         let State::LogonPending(pending) = self.state else { return Err(NoLogonPending) };
         // A rejected reset leaves the sequence numbers unchanged. Any other rejected Logon consumes its
         // number, if that is the expected one.

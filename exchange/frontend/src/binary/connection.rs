@@ -171,7 +171,7 @@ impl BinaryConnection {
         Some(after)
     }
 
-    pub(crate) fn refuse_logon(&mut self, now: Nanos, text: &str) {
+    pub(crate) fn reject_logon(&mut self, now: Nanos, text: &str) {
         if self.state == State::LogonPending {
             self.close(now, DisconnectReason::Refused, text);
         }

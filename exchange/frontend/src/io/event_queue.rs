@@ -15,13 +15,13 @@ use wire::Seq;
 /// Events are sent together once this many have accumulated.
 const BATCH_EVENTS: usize = 256;
 
-/// Creates a queue that holds `room` events, in addition to those that the index is processing.
+/// Creates a queue that holds `capacity` events, in addition to those that the index is processing.
 ///
 /// The receiver swaps the whole buffer for its own empty one. While it keeps up, both sides reuse a small
 /// amount of memory, which stays in the CPU caches.
-pub(super) fn event_queue(room: usize) -> (EventSender, EventReceiver) {
+pub(super) fn event_queue(capacity: usize) -> (EventSender, EventReceiver) {
     let shared = Arc::new(Shared {
-        events: Mutex::new(Vec::with_capacity(room)),
+        events: Mutex::new(Vec::with_capacity(capacity)),
         last_dropped: 0.into(),
         last_revoked: 0.into(),
         limit: u64::MAX.into(),
@@ -30,11 +30,14 @@ pub(super) fn event_queue(room: usize) -> (EventSender, EventReceiver) {
     let sender = EventSender {
         notify,
         batch: Vec::with_capacity(2 * BATCH_EVENTS),
-        room,
+        capacity,
         shared: Arc::clone(&shared),
         last: 0,
     };
-    (sender, EventReceiver { events: Vec::with_capacity(room), next: 0, shared, arrivals, continues: None })
+    (
+        sender,
+        EventReceiver { events: Vec::with_capacity(capacity), next: 0, shared, arrivals, continues: None },
+    )
 }
 
 /// The queued events, and the watermarks by which the gateway flags events as dropped, revoked or
@@ -56,7 +59,7 @@ pub(super) struct EventSender {
     pub(super) notify: SyncSender<()>,
     /// Events that are not sent yet.
     batch: Vec<IdEvent>,
-    room: usize,
+    capacity: usize,
     shared: Arc<Shared>,
     /// The number of the last event.
     last: u64,
@@ -81,7 +84,7 @@ impl EventSender {
         if !self.batch.is_empty()
             && let Ok(mut queued) = self.shared.events.try_lock()
         {
-            let fitting = self.batch.len().min(self.room - queued.len());
+            let fitting = self.batch.len().min(self.capacity - queued.len());
             queued.extend_from_slice(&self.batch[..fitting]);
             if fitting < self.batch.len() {
                 self.shared.last_dropped.store(self.last, Ordering::Relaxed);

@@ -48,19 +48,20 @@ impl CredentialStore {
 
     /// Parses the contents of a credentials file. `path` is used only in error messages.
     pub fn parse(path: &Path, text: &str, sessions: &[String]) -> Result<Self, CredentialsError> {
-        let refused = |line: usize, reason| CredentialsError::Refused { path: path.to_owned(), line, reason };
+        let rejected =
+            |line: usize, reason| CredentialsError::Refused { path: path.to_owned(), line, reason };
         let mut hashes = Vec::new();
         for (comp_id, (line, value)) in read_credentials(path, text)? {
             if !sessions.contains(&comp_id) {
-                return Err(refused(line, format!("no [[session]] has the CompID \"{comp_id}\"")));
+                return Err(rejected(line, format!("no [[session]] has the CompID \"{comp_id}\"")));
             }
             let hash = hash_of(&value).map_err(|reason| {
-                refused(line, format!("{reason}: `lockstep credential {comp_id}` makes the line"))
+                rejected(line, format!("{reason}: `lockstep credential {comp_id}` makes the line"))
             })?;
             hashes.push((comp_id, hash));
         }
         if hashes.is_empty() {
-            return Err(refused(1, "it holds no credential: no client could log on".to_owned()));
+            return Err(rejected(1, "it holds no credential: no client could log on".to_owned()));
         }
         Ok(Self { hashes })
     }

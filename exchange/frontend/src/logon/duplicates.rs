@@ -88,7 +88,7 @@ impl DuplicateLogons {
 
 /// Rejects a duplicate Logon with a Logout, without disturbing the session's existing connection. `next_out`
 /// is that session's next outbound MsgSeqNum (34).
-pub(crate) fn refuse_duplicate(
+pub(crate) fn reject_duplicate(
     config: &Config,
     next_out: u64,
     now: Nanos,

@@ -60,7 +60,7 @@ pub struct PendingLogons {
     /// Checks that were submitted. A wrong password counts even if its connection is gone.
     submitted: BTreeMap<ConnectionId, SubmittedCheck>,
     /// Refused connections that are still to be closed.
-    refused: Vec<ConnectionId>,
+    rejected: Vec<ConnectionId>,
     throttle: LoginThrottle,
     log: RefusalLog,
     fields: FieldTable,
@@ -122,7 +122,7 @@ impl PendingLogons {
             connections: BTreeMap::new(),
             queue: VecDeque::new(),
             submitted: BTreeMap::new(),
-            refused: Vec::new(),
+            rejected: Vec::new(),
             throttle: LoginThrottle::new(limits.throttle),
             log: RefusalLog::default(),
             fields: FieldTable::new(),
@@ -156,14 +156,14 @@ impl PendingLogons {
 
     /// Evicts the oldest connection of the address that has the most pending connections. An address that
     /// hogs the slots is therefore the first to lose them.
-    pub fn make_room(&mut self, now: Nanos, refusal: ConnectionRefusal) -> Option<ConnectionId> {
+    pub fn make_room(&mut self, now: Nanos, rejection: ConnectionRefusal) -> Option<ConnectionId> {
         let mut counts = BTreeMap::<IpAddr, usize>::new();
         for pending in self.connections.values() {
             *counts.entry(pending.address).or_default() += 1;
         }
         let most = counts.values().max()?;
         let (&oldest, _) = self.connections.iter().find(|(_, pending)| counts[&pending.address] == *most)?;
-        self.refuse(now, oldest, refusal, &[]);
+        self.reject(now, oldest, rejection, &[]);
         Some(oldest)
     }
 
@@ -188,29 +188,29 @@ impl PendingLogons {
             if received.len() <= self.limits.max_received_bytes {
                 return LogonDecision::Wait;
             }
-            return self.refuse(now, connection, ConnectionRefusal::TooMuchData, &[]);
+            return self.reject(now, connection, ConnectionRefusal::TooMuchData, &[]);
         }
         let credentials = match read_first_message(received, self.limits.max_logon_bytes, &mut self.fields) {
             FirstMessage::Incomplete => return LogonDecision::Wait,
             FirstMessage::NotLogon => {
-                return self.refuse(now, connection, ConnectionRefusal::NotLogon, &[]);
+                return self.reject(now, connection, ConnectionRefusal::NotLogon, &[]);
             }
             FirstMessage::TooLong => {
-                return self.refuse(now, connection, ConnectionRefusal::LogonTooLong, &[]);
+                return self.reject(now, connection, ConnectionRefusal::LogonTooLong, &[]);
             }
             FirstMessage::Logon(credentials) => credentials,
         };
         let is_named = |names: &Vec<String>| names.iter().any(|name| name.as_bytes() == credentials.comp_id);
         if !certified.as_ref().is_none_or(is_named) {
-            let refusal = ConnectionRefusal::CertificateMismatch;
-            return self.refuse(now, connection, refusal, &credentials.comp_id);
+            let rejection = ConnectionRefusal::CertificateMismatch;
+            return self.reject(now, connection, rejection, &credentials.comp_id);
         }
         let logged = self.logged_passwords.get(&credentials.comp_id).copied();
         if !self.needs_password && logged.is_none() {
             return self.accept(connection, credentials.comp_id);
         }
         if self.throttle.remaining_wait(now, *address, &credentials.comp_id).is_some() {
-            return self.refuse(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
+            return self.reject(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
         }
         if let Some(logged) = logged {
             // Passwords in the log are long and random, so they use a fast hash that can be checked inline.
@@ -241,8 +241,8 @@ impl PendingLogons {
             // Check the throttle again: other attempts from this address may have failed while this one was
             // queued.
             if self.throttle.remaining_wait(now, address, &credentials.comp_id).is_some() {
-                self.refuse(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
-                self.refused.push(connection);
+                self.reject(now, connection, ConnectionRefusal::Throttled, &credentials.comp_id);
+                self.rejected.push(connection);
                 continue;
             }
             self.submitted
@@ -261,34 +261,34 @@ impl PendingLogons {
         let Some(SubmittedCheck { address, comp_id }) = self.submitted.remove(&connection) else {
             return LogonDecision::Wait;
         };
-        let refusal = match verdict {
+        let rejection = match verdict {
             PasswordVerdict::Passed => return self.accept(connection, comp_id),
             PasswordVerdict::Wrong => ConnectionRefusal::WrongPassword,
             PasswordVerdict::Unknown => ConnectionRefusal::NoPassword,
         };
         self.throttle.record_failure(now, address, &comp_id);
-        self.refuse(now, connection, refusal, &comp_id)
+        self.reject(now, connection, rejection, &comp_id)
     }
 
     /// Returns the next connection to close because it was rejected or has timed out.
     pub fn poll_closed(&mut self, now: Nanos) -> Option<ConnectionId> {
-        if let Some(connection) = self.refused.pop() {
+        if let Some(connection) = self.rejected.pop() {
             return Some(connection);
         }
         let (&connection, pending) = self.connections.first_key_value()?;
         if pending.deadline > now {
             return None;
         }
-        let refusal = match pending.state {
+        let rejection = match pending.state {
             LogonState::AwaitingLogon => ConnectionRefusal::LogonTimeout,
             LogonState::Queued(_) | LogonState::Checking => ConnectionRefusal::PasswordCheckTimeout,
         };
-        self.refuse(now, connection, refusal, &[]);
+        self.reject(now, connection, rejection, &[]);
         Some(connection)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.connections.is_empty() && self.refused.is_empty()
+        self.connections.is_empty() && self.rejected.is_empty()
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Nanos> {
@@ -297,19 +297,24 @@ impl PendingLogons {
     }
 
     /// Logs the rejection of a connection that had already passed identification.
-    pub fn log_refusal(&mut self, now: Nanos, refusal: ConnectionRefusal, identified: &IdentifiedConnection) {
-        self.log.log_refusal(now, refusal, identified.address, &identified.comp_id);
+    pub fn log_refusal(
+        &mut self,
+        now: Nanos,
+        rejection: ConnectionRefusal,
+        identified: &IdentifiedConnection,
+    ) {
+        self.log.log_refusal(now, rejection, identified.address, &identified.comp_id);
     }
 
-    fn refuse(
+    fn reject(
         &mut self,
         now: Nanos,
         connection: ConnectionId,
-        refusal: ConnectionRefusal,
+        rejection: ConnectionRefusal,
         comp_id: &[u8],
     ) -> LogonDecision {
         let Some(pending) = self.connections.remove(&connection) else { return LogonDecision::Wait };
-        self.log.log_refusal(now, refusal, pending.address, comp_id);
+        self.log.log_refusal(now, rejection, pending.address, comp_id);
         LogonDecision::Close
     }
 

@@ -88,7 +88,7 @@ impl ClientSessions {
                 let text = format!(
                     "the binary protocol begins with rules {rules}: an operator activates them with `lockstep rules {rules}`"
                 );
-                client.refuse_logon(now, &text);
+                client.reject_logon(now, &text);
             }
             Ok(cancel) => {
                 // Report numbers can only be reset together with the FIX sequence numbers.
@@ -96,7 +96,7 @@ impl ClientSessions {
                     !rules.keeps_fix_numbers() || client.core.delivery.latest() >= self.config.max_report;
                 self.request_logon(now, index, CLIENT_SEQ.into(), resets, cancel, out);
             }
-            Err(text) => client.refuse_logon(now, &text),
+            Err(text) => client.reject_logon(now, &text),
         }
     }
 

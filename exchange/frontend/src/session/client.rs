@@ -119,20 +119,20 @@ impl ClientSession {
     }
 
     /// Rejects the pending Logon, giving `text` as the reason.
-    pub(super) fn refuse_logon(&mut self, now: Nanos, text: &str) {
+    pub(super) fn reject_logon(&mut self, now: Nanos, text: &str) {
         self.core.ownership.queued_logon = None;
         match &mut self.binary.connection {
-            Some(binary) => binary.refuse_logon(now, text),
-            None => self.fix.refuse_logon(now, &self.core.ownership, text),
+            Some(binary) => binary.reject_logon(now, text),
+            None => self.fix.reject_logon(now, &self.core.ownership, text),
         }
     }
 
     /// Rejects the pending Logon for a reason that passes by itself. A FIX client is disconnected without a
     /// message: QuickFIX counts every Logout as its next expected message, whatever the Logout's MsgSeqNum,
     /// and would then never ask for the report that really had that number.
-    pub(super) fn refuse_logon_for_now(&mut self, now: Nanos, text: &str) {
+    pub(super) fn reject_logon_as_retryable(&mut self, now: Nanos, text: &str) {
         if self.is_binary() {
-            return self.refuse_logon(now, text);
+            return self.reject_logon(now, text);
         }
         self.core.ownership.queued_logon = None;
         // This fails only if the client has already disconnected.
@@ -148,7 +148,7 @@ impl ClientSession {
     }
 
     /// Rejects the most recent request as retryable. `id` is that request's id.
-    pub(super) fn refuse_for_now(
+    pub(super) fn reject_as_retryable(
         &mut self,
         now: Nanos,
         obstacle: Obstacle,
@@ -185,7 +185,7 @@ impl ClientSession {
     pub(super) fn handle_reset(&mut self) {
         self.release_ownership();
         self.core.ownership.handle_reset();
-        self.fix.forget_requests();
+        self.fix.clear_requests();
     }
 
     // -- reports --------------------------------------------------------------------------------------------

@@ -4,7 +4,7 @@
 //! therefore cannot exhaust a web node's quota, and many customers are not squeezed into a single one.
 
 use crate::exchange::reference_data::DefaultAccounts;
-use crate::fix::requests::{LedgerRequest, Refusal, Request};
+use crate::fix::requests::{LedgerRequest, Rejection, Request};
 use crate::session::quotas::{QuotaExceeded, Quotas};
 use hashbrown::HashMap;
 use node::configuration::SessionLimits;
@@ -45,7 +45,7 @@ impl CustomerQuotas {
         &mut self,
         now: Nanos,
         sender: &TrustedSender<'_>,
-        request: &Result<Request, Refusal>,
+        request: &Result<Request, Rejection>,
         attached: &mut AttachmentBuffer,
     ) -> Option<QuotaExceeded> {
         self.charged.clear();
@@ -65,7 +65,7 @@ impl CustomerQuotas {
     ) -> Option<QuotaExceeded> {
         let operations: Vec<_> = Operations::of(attached.get()).ok()?.iter().collect();
         let key_of = |operation: &Operation<'_>| operation.acts_for().map(|acts_for| acts_for.key);
-        let (mut refused, mut first) = (Vec::new(), 0);
+        let (mut rejected, mut first) = (Vec::new(), 0);
         for run in operations.chunk_by(|one, next| key_of(one) == key_of(next)) {
             let key = key_of(&run[0]);
             let index = self.index(sender, key.unwrap_or(sender.session));
@@ -73,12 +73,12 @@ impl CustomerQuotas {
             match self.quotas.check_operations(now, index, run.len() as u32) {
                 None => self.charged.push(index),
                 exceeded if key.is_none() || run.len() == operations.len() => return exceeded,
-                Some(_) => refused.push(first..first + run.len()),
+                Some(_) => rejected.push(first..first + run.len()),
             }
             first += run.len();
         }
-        if !refused.is_empty() {
-            let bytes = mark_over_quota(&operations, |at| refused.iter().any(|run| run.contains(&at)));
+        if !rejected.is_empty() {
+            let bytes = mark_over_quota(&operations, |at| rejected.iter().any(|run| run.contains(&at)));
             let in_order = attached.get().value::<InOrder>();
             attached.clear();
             attached.add_bytes(AttachmentKind::Operations, &bytes);
@@ -107,12 +107,12 @@ impl CustomerQuotas {
     }
 }
 
-/// Re-encodes the operations, setting the over-quota flag on those whose index `is_refused` selects.
-fn mark_over_quota(operations: &[Operation<'_>], is_refused: impl Fn(usize) -> bool) -> Vec<u8> {
+/// Re-encodes the operations, setting the over-quota flag on those whose index `is_rejected` selects.
+fn mark_over_quota(operations: &[Operation<'_>], is_rejected: impl Fn(usize) -> bool) -> Vec<u8> {
     let (mut bytes, mut details) = (Vec::new(), AttachmentBuffer::default());
     for (at, operation) in operations.iter().enumerate() {
         details.set(operation.attachments);
-        if let Some(acts_for) = operation.acts_for().filter(|_| is_refused(at)) {
+        if let Some(acts_for) = operation.acts_for().filter(|_| is_rejected(at)) {
             details.replace(&ActsFor { is_over_quota: 1, ..acts_for });
         }
         Operation { attachments: details.get(), ..*operation }.write(&mut bytes);

@@ -151,7 +151,7 @@ impl ClientSessions {
         let missing = self.clients[index].handle_event(now, event, context)?;
         self.work.missing_events.extend(missing.map(|reports| (reports, header.outbound)));
         self.enforce_report_limit(now, index);
-        self.refuse_unknown_poss_dups(now, index);
+        self.reject_unknown_poss_dups(now, index);
         self.work.enqueue(index);
         Ok(())
     }
@@ -239,7 +239,7 @@ impl ClientSessions {
         let missing = self.clients[index].handle_fetched(now, &fetched.wanted, &fetched.events, context)?;
         self.work.missing_events.extend(missing.map(|reports| (reports, self.exchange.last_event)));
         self.enforce_report_limit(now, index);
-        self.refuse_unknown_poss_dups(now, index);
+        self.reject_unknown_poss_dups(now, index);
         self.work.enqueue(index);
         Ok(())
     }

@@ -2,7 +2,7 @@
 //! the client's Logon only when the resulting event has committed. Going through the log orders competing
 //! logons at different gateways, and gives the new owner the session's sequence numbers.
 
-use crate::logon::duplicates::{DuplicateLogon, DuplicateLogons, refuse_duplicate};
+use crate::logon::duplicates::{DuplicateLogon, DuplicateLogons, reject_duplicate};
 use crate::logon::identity::{PasswordCheck, PasswordVerdict, is_addressed_to};
 use crate::logon::pending::{IdentifiedConnection, LogonDecision, PendingLogonLimits, PendingLogons};
 use crate::session::core::ClientConnection;
@@ -68,8 +68,8 @@ impl ClientSessions {
     ) {
         if let Some(may_wait) = self.logons.duplicates.handle_bytes(connection, bytes) {
             if !may_wait && let Some(duplicate) = self.logons.duplicates.remove(connection) {
-                let refusal = ConnectionRefusal::TooMuchData;
-                self.logons.pending.log_refusal(now, refusal, &duplicate.identified);
+                let rejection = ConnectionRefusal::TooMuchData;
+                self.logons.pending.log_refusal(now, rejection, &duplicate.identified);
                 out(SessionOutput::Close(connection));
             }
             return;
@@ -175,7 +175,7 @@ impl ClientSessions {
                 "this session is connected already{address}, and that client answers: one client at a time uses a session"
             );
             let (config, next_out) = (client.fix.session.config(), client.fix.session.next_out());
-            refuse_duplicate(config, next_out, now, &identified.received, &text, &mut |bytes| {
+            reject_duplicate(config, next_out, now, &identified.received, &text, &mut |bytes| {
                 out(SessionOutput::Transmit(connection, bytes));
             });
             out(SessionOutput::Close(connection));
@@ -228,8 +228,8 @@ impl ClientSessions {
         if let Some(obstacle @ (Temporary(text) | Lasting(text))) = &obstacle {
             tracing::warn!(client = client.core.comp_id, text, "logon refused");
             match obstacle {
-                Temporary(_) => client.refuse_logon_for_now(now, text),
-                Lasting(_) => client.refuse_logon(now, text),
+                Temporary(_) => client.reject_logon_as_retryable(now, text),
+                Lasting(_) => client.reject_logon(now, text),
             }
         } else {
             client.core.ownership.logon_requested_at = Some(now);
@@ -335,7 +335,7 @@ impl ClientSessions {
                 let client = &mut self.clients[index];
                 if is_binary && logon.reset == ResetSeqNums::Yes {
                     client.fix.session.reset();
-                    client.fix.forget_requests();
+                    client.fix.clear_requests();
                 }
                 client.core.ownership.queued_logon = None;
                 client.core.ownership.logons_in_flight += 1;
@@ -385,7 +385,7 @@ impl ClientSessions {
                 text,
                 "the exchange core did not answer a logon in time: is the sequencer up, and an engine hot?"
             );
-            client.refuse_logon_for_now(now, text);
+            client.reject_logon_as_retryable(now, text);
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Above the soft rate limit, requests are rejected, but cancels still pass because they reduce risk. Above
 //! the hard limit, the client is logged out. The caller supplies the time.
 
-use crate::fix::requests::{LedgerRequest, PossResendRequest, Refusal, Request};
+use crate::fix::requests::{LedgerRequest, PossResendRequest, Rejection, Request};
 use node::TokenBucket;
 use node::configuration::SessionLimits;
 use std::collections::VecDeque;
@@ -91,7 +91,7 @@ impl Quotas {
         &mut self,
         now: Nanos,
         client: usize,
-        request: &Result<Request, Refusal>,
+        request: &Result<Request, Rejection>,
     ) -> Option<QuotaExceeded> {
         if let Ok(Request::Ledger(LedgerRequest::Batch(batch))) = request {
             return self.check_operations(now, client, batch.operations);

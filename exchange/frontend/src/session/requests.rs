@@ -15,7 +15,8 @@ use crate::exchange::used_ids::RequestIds;
 use crate::exchange::used_ids::{send_checked, send_possible_resend};
 use crate::fix::reports;
 use crate::fix::requests::{
-    self, InvalidRequest, LedgerRequest, PossResendRequest, Refusal, RefusalReason, RefusedOrder, Request,
+    self, InvalidRequest, LedgerRequest, PossResendRequest, RejectedOrder, Rejection, RejectionReason,
+    Request,
 };
 use crate::session::client::Obstacle;
 use crate::session::core::ClientConnection;
@@ -54,7 +55,7 @@ const MANY_REQUESTS_BYTES: usize = 2 << 10;
 /// Backpressure threshold. After a failover, the new gateway skips `MOST_UNMARKED` sequence numbers to avoid
 /// reusing any. Stop reading from a FIX client when fewer than this many remain; committing a delivery
 /// watermark replenishes them.
-const ROOM_FOR_ANSWERS: usize = MOST_UNMARKED as usize / 4;
+const RESPONSE_HEADROOM: usize = MOST_UNMARKED as usize / 4;
 /// While a client's request waits for the used-id index, its socket is still read at this interval, so that
 /// the client does not appear dead.
 const HELD_READ_INTERVAL: Nanos = Nanos::from_millis(100);
@@ -69,7 +70,7 @@ impl ClientSessions {
         if client.is_binary() || !client.is_logged_on() {
             return true;
         }
-        if !client.may_send(ROOM_FOR_ANSWERS, admission.committed()) {
+        if !client.may_send(RESPONSE_HEADROOM, admission.committed()) {
             // The delivery watermark may not have been sent because the command window was full. With reading
             // paused, no request will trigger a retry, so schedule one here.
             if !matches!(admission.pressure(), Pressure::Full(_))
@@ -106,7 +107,7 @@ impl ClientSessions {
 
     /// Processes a client's buffered input and sends its pending output.
     pub(super) fn process_outputs(&mut self, now: Nanos, index: usize, out: Out<'_>) {
-        self.send_refused_upto(now, index, out);
+        self.send_rejected_upto(now, index, out);
         // Under overload, send the delivery watermark first. Otherwise the client's cancels could fill the
         // rest of the command window.
         if self.commands.admission.overload().is_some() {
@@ -154,7 +155,7 @@ impl ClientSessions {
         &mut self,
         now: Nanos,
         index: usize,
-        request: &Result<Request, Refusal>,
+        request: &Result<Request, Rejection>,
         ids: RequestIds,
         out: Out<'_>,
     ) {
@@ -174,7 +175,7 @@ impl ClientSessions {
         };
         let request = match request {
             Ok(request) => request,
-            Err(refusal) => return self.refuse(now, index, refusal),
+            Err(rejection) => return self.reject(now, index, rejection),
         };
         if exceeded.is_none() && (self.unavailable_text(request).is_none() || ids.is_reused()) {
             if !is_trusted && self.defer(index, request, ids) {
@@ -190,7 +191,7 @@ impl ClientSessions {
         let client = &mut self.clients[index];
         match (request, exceeded) {
             (Request::New(order), _) => self.handle_new_order(now, index, order, exceeded, ids, out),
-            (_, Some(exceeded)) => client.refuse_for_now(now, Obstacle::Quota, request.id(), exceeded),
+            (_, Some(exceeded)) => client.reject_as_retryable(now, Obstacle::Quota, request.id(), exceeded),
             (_, None) => self.forward(now, index, *request, ids, out),
         }
         self.commands.attached.clear();
@@ -240,35 +241,40 @@ impl ClientSessions {
             return send_checked(&mut self.commands, now, *order, ids, out);
         };
         let attached = self.clients[index].core.attached.get();
-        let invalid = RefusedOrder::attached(order.cl_ord_id, attached);
+        let invalid = RejectedOrder::attached(order.cl_ord_id, attached);
         let is_invalid = invalid.is_some();
-        let refused = invalid.unwrap_or_else(|| {
-            reports::refused_order(
+        let rejected = invalid.unwrap_or_else(|| {
+            reports::rejected_order(
                 order,
                 attached,
                 &self.exchange.instruments,
-                RefusalReason::Temporary,
+                RejectionReason::Temporary,
                 &text,
             )
         });
         if !ids.is_reused() {
             let client = &mut self.clients[index];
             if client.is_binary() {
-                return client.refuse_for_now(now, Obstacle::Unavailable, order.cl_ord_id, &refused.text);
+                return client.reject_as_retryable(
+                    now,
+                    Obstacle::Unavailable,
+                    order.cl_ord_id,
+                    &rejected.text,
+                );
             }
-            return self.refuse_order(now, index, &refused);
+            return self.reject_order(now, index, &rejected);
         }
         // The ClOrdID belongs to an earlier order. An execution report with that id must show the earlier
         // order's state, which only the engine knows, so let the engine reject if possible.
-        let has_room = !matches!(self.commands.admission.pressure(), Pressure::Full(_));
-        if is_within_quota && has_room && self.exchange.instruments.rules.has_attachments() {
+        let has_capacity = !matches!(self.commands.admission.pressure(), Pressure::Full(_));
+        if is_within_quota && has_capacity && self.exchange.instruments.rules.has_attachments() {
             if !is_invalid {
-                refused.attach_to(&mut self.commands.attached);
+                rejected.attach_to(&mut self.commands.attached);
             }
             send_checked(&mut self.commands, now, *order, ids, out);
         } else {
             let text = format_args!("{text}. An earlier order has this ClOrdID(11), and is not affected");
-            self.clients[index].refuse_for_now(now, Obstacle::Quota, order.cl_ord_id, text);
+            self.clients[index].reject_as_retryable(now, Obstacle::Quota, order.cl_ord_id, text);
         }
     }
 
@@ -276,7 +282,7 @@ impl ClientSessions {
     /// responds locally.
     fn forward(&mut self, now: Nanos, index: usize, request: Request, ids: RequestIds, out: Out<'_>) {
         if let Some(text) = self.unavailable_text(&request) {
-            return self.clients[index].refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
+            return self.clients[index].reject_as_retryable(now, Obstacle::Unavailable, request.id(), text);
         }
         let is_full = matches!(self.commands.admission.pressure(), Pressure::Full(_));
         let (commands, client) = (&mut self.commands, &mut self.clients[index]);
@@ -286,10 +292,10 @@ impl ClientSessions {
             Request::Replace(replace)
                 if self.exchange.is_halted && !self.exchange.instruments.rules.commands_have_extensions() =>
             {
-                reports::refuse_cancel(
+                reports::reject_cancel(
                     &mut client.fix.session,
                     now,
-                    &reports::refused_replace(&replace, HALTED_TEXT),
+                    &reports::rejected_replace(&replace, HALTED_TEXT),
                     Attachments::NONE,
                 );
             }
@@ -301,15 +307,15 @@ impl ClientSessions {
                 } else {
                     "the exchange core cannot be reached; nothing was changed, try again later"
                 };
-                client.refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
+                client.reject_as_retryable(now, Obstacle::Unavailable, request.id(), text);
             }
             // Ask the engine to reject the replace, so that the rejection shows the order's current status.
             Request::Replace(body)
             | Request::PossResend(PossResendRequest::Replace(Extended { body, .. }))
                 if self.exchange.is_halted =>
             {
-                let refused = requests::refuse(body, RefusalReason::Temporary, HALTED_COMMAND_TEXT);
-                commands.send(now, &refused, out);
+                let rejected = requests::reject(body, RejectionReason::Temporary, HALTED_COMMAND_TEXT);
+                commands.send(now, &rejected, out);
             }
             // We are halted or overloaded, but this PossResend may duplicate a live order. A rejection would
             // suggest that order is dead, so request its status instead.

@@ -12,8 +12,8 @@ use wire::extension::{LastReport, OrderState};
 use wire::{ClOrdId, EventData, EventExtension, Nanos, NodeId, Seq};
 
 /// Writes an event's body, without its extension or attachments.
-pub(super) fn happening(f: &mut fmt::Formatter<'_>, happening: &EventData<'_>) -> fmt::Result {
-    match *happening {
+pub(super) fn event_data(f: &mut fmt::Formatter<'_>, data: &EventData<'_>) -> fmt::Result {
+    match *data {
         EventData::EpochStarted(body) => write!(f, "epoch started: sequencer {}", { body.sequencer }),
         EventData::RulesActivated(body) => write!(f, "rules activated: {}", { body.rules }),
         EventData::GatewayOpened(body) => {

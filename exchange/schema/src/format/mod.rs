@@ -57,7 +57,7 @@ pub(crate) fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Resul
         write!(f, "{} transfers", transfers.count())?;
         return transfers.iter().try_for_each(|(body, step)| {
             f.write_str("\n  ")?;
-            events::happening(f, &EventData::MoneyTransferred(&body))?;
+            events::event_data(f, &EventData::MoneyTransferred(&body))?;
             attachments::attachments(f, step.encoded().attachments())
         });
     }
@@ -72,7 +72,7 @@ pub(crate) fn event(f: &mut fmt::Formatter<'_>, event: &Event<'_>) -> fmt::Resul
                 tables::account_status(body.status)
             )?;
         }
-        Ok(happening) => events::happening(f, &happening)?,
+        Ok(data) => events::event_data(f, &data)?,
         Err(error) => return write!(f, "unreadable: {error}"),
     }
     event.extension().map_or(Ok(()), |extension| events::extension(f, extension))?;

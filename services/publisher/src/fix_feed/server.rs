@@ -66,7 +66,7 @@ struct Shared {
     books: RefCell<PublicBooks>,
     connections: RefCell<BTreeMap<ConnectionId, Connection>>,
     last_connection: Cell<u64>,
-    refusals: RefCell<RefusalLog>,
+    rejections: RefCell<RefusalLog>,
 }
 
 struct Connection {
@@ -137,7 +137,7 @@ impl FixServer {
             logons.require_passwords();
         }
         let (passwords, logons) = (passwords.map(RefCell::new), RefCell::new(logons));
-        let (created, books, connections, last_connection, refusals) = Default::default();
+        let (created, books, connections, last_connection, rejections) = Default::default();
         let shared = Rc::new(Shared {
             configuration,
             passwords,
@@ -147,7 +147,7 @@ impl FixServer {
             books,
             connections,
             last_connection,
-            refusals,
+            rejections,
         });
         LocalSet::new().block_on(&runtime, async {
             for (listener, tls) in listeners {
@@ -208,8 +208,8 @@ impl Shared {
         }
     }
 
-    fn refuse(&self, refusal: ConnectionRefusal, from: IpAddr, comp_id: &[u8]) {
-        self.refusals.borrow_mut().log_refusal(self.clock.now(), refusal, from, comp_id);
+    fn log_rejection(&self, rejection: ConnectionRefusal, from: IpAddr, comp_id: &[u8]) {
+        self.rejections.borrow_mut().log_refusal(self.clock.now(), rejection, from, comp_id);
     }
 
     /// Registers a session that an operator created through the log, or applies its new password and logs it
@@ -326,7 +326,7 @@ async fn accept(shared: Rc<Shared>, listener: TcpListener, tls: Option<TlsIdenti
         let of_address =
             || shared.connections.borrow().values().filter(|other| other.address == address).count();
         if fix.max_per_address.is_some_and(|most| of_address() >= most) {
-            shared.refuse(ConnectionRefusal::TooManyFromAddress, address, &[]);
+            shared.log_rejection(ConnectionRefusal::TooManyFromAddress, address, &[]);
             continue;
         }
         shared.last_connection.set(shared.last_connection.get() + 1);
@@ -369,7 +369,7 @@ async fn identify(
         None => Box::new(socket),
         Some(tls) => {
             let log = |error: &std::io::Error| {
-                shared.refusals.borrow_mut().log_tls_error(shared.clock.now(), address, error);
+                shared.rejections.borrow_mut().log_tls_error(shared.clock.now(), address, error);
             };
             let stream = tls.accept(socket).await.inspect_err(log).ok()?;
             if let Some([certificate, ..]) = stream.get_ref().1.peer_certificates() {
@@ -393,7 +393,12 @@ async fn identify(
         }
     };
     let session = shared.log_on(number, &identified);
-    Some((stream, session.inspect_err(|refusal| shared.refuse(*refusal, address, &identified.comp_id)).ok()?))
+    Some((
+        stream,
+        session
+            .inspect_err(|rejection| shared.log_rejection(*rejection, address, &identified.comp_id))
+            .ok()?,
+    ))
 }
 
 /// Runs a connection's read, write and timer loop until its FIX session ends.

@@ -180,7 +180,7 @@ impl DatagramBatch {
     }
 
     /// Discards fragmentation progress, so that the next frame is packed from its first byte.
-    pub(crate) fn forget_fragments(&mut self) {
+    pub(crate) fn clear_fragments(&mut self) {
         self.begun = None;
     }
 

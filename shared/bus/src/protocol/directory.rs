@@ -28,7 +28,7 @@ const QUICK_REPEATS: u8 = 3;
 pub(crate) const QUICK_INTERVAL: Nanos = Nanos::from_millis(50);
 /// A silent peer is evicted after this long. It must be less than the 8 s after which Linux marks a neighbour
 /// unreachable: datagrams to that peer would then fill the send buffer and block traffic to the others.
-const FORGET_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
+const EVICT_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// The maximum number of peer processes. Each one adds to the cost of every group send.
 pub(crate) const MAX_PEERS: usize = 256;
 /// The maximum number of nodes, memberships or duplicates that an announcement lists.
@@ -188,7 +188,7 @@ impl Directory {
     /// and to every configured node for which [`Directory::is_found`] is false.
     pub(crate) fn poll_announcement(&mut self, now: Nanos) -> Option<Vec<u8>> {
         let before = self.peers.len();
-        self.peers.retain(|_, peer| now.since(peer.heard_at) < FORGET_AFTER);
+        self.peers.retain(|_, peer| now.since(peer.heard_at) < EVICT_AFTER);
         self.changes += u64::from(self.peers.len() < before);
         if now < self.due {
             return None;
@@ -317,7 +317,7 @@ mod tests {
                 }
                 network.step(0.3);
             }
-            (0..(FORGET_AFTER.0 + 2 * INTERVAL.0) / QUICK_INTERVAL.0).for_each(|_| network.step(0.0));
+            (0..(EVICT_AFTER.0 + 2 * INTERVAL.0) / QUICK_INTERVAL.0).for_each(|_| network.step(0.0));
             let receives_at = |(at, directory): &(SocketAddrV4, Directory)| {
                 SocketAddrV4::new(*at.ip(), directory.own_ports(GROUP).next().unwrap())
             };

@@ -282,7 +282,7 @@ impl Publisher {
     /// old session is dropped.
     pub fn begin_session(&mut self, session: Session, next: u64) {
         self.ring.restart_at(next);
-        self.live.forget_fragments();
+        self.live.clear_fragments();
         self.session = session.to_bytes();
         (self.sent, self.flushed) = (next, next);
         (self.ended, self.live.pending) = (false, false);
@@ -295,7 +295,7 @@ impl Publisher {
         self.add_checksums(self.sent, u64::MAX);
         self.flush();
         self.live.pending = false;
-        self.live.forget_fragments();
+        self.live.clear_fragments();
     }
 
     /// Mutes or unmutes the publisher. A muted publisher still numbers and retains frames and serves

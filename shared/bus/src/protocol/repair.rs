@@ -166,7 +166,7 @@ impl RepairResponder {
             answer.datagrams_left -= filled.datagrams;
             if answer.next == answer.end || answer.datagrams_left == 0 {
                 self.queue.pop_front();
-                self.batch.forget_fragments();
+                self.batch.clear_fragments();
             }
             if filled.datagrams > 0 {
                 return true;

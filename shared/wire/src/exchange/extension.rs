@@ -242,7 +242,7 @@ impl<'a> CommandExtension<'a> {
             CommandKind::NewOrder => checked(extension, true, with_own_id),
             CommandKind::CancelOrder | CommandKind::ReplaceOrder => match extension.len() {
                 1 => is_resend(extension).then_some(Self::PossibleResend),
-                REFUSAL_LEN => GatewayRefusal::try_ref_from_bytes(extension).ok().map(Self::Refused),
+                REJECTION_LEN => GatewayRefusal::try_ref_from_bytes(extension).ok().map(Self::Refused),
                 _ => checked(extension, true, |ids: ChangeIdCheck| ids),
             },
             CommandKind::OpenAccount
@@ -256,10 +256,10 @@ impl<'a> CommandExtension<'a> {
     }
 }
 
-const REFUSAL_LEN: usize = size_of::<GatewayRefusal>();
+const REJECTION_LEN: usize = size_of::<GatewayRefusal>();
 
 // Extensions are untagged, so those of a cancel or replace must differ in length.
-const _: () = assert!(size_of::<ChangeIdCheck>() == 24 && REFUSAL_LEN == 92);
+const _: () = assert!(size_of::<ChangeIdCheck>() == 24 && REJECTION_LEN == 92);
 
 fn with_own_id(own: IdCheck) -> ChangeIdCheck {
     ChangeIdCheck { own, original: OrderId(0) }

@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 /// The size of an id field, in bytes.
 const WIDTH: usize = 20;
 /// The buffer size for the worst case: a corrupt id with every byte escaped as `\xNN`.
-const ROOM: usize = 4 * WIDTH;
+const CAPACITY: usize = 4 * WIDTH;
 
 /// The range of string lengths that get packed. Shorter strings are stored verbatim.
 const SHORTEST: usize = WIDTH + 1;
@@ -53,13 +53,13 @@ impl From<TextError> for LongTextError {
 /// The text of an id: printable ASCII, kept without allocation.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct LongText {
-    bytes: [u8; ROOM],
+    bytes: [u8; CAPACITY],
     len: u8,
 }
 
 impl LongText {
     fn new(text: &[u8]) -> Self {
-        let mut bytes = [0; ROOM];
+        let mut bytes = [0; CAPACITY];
         bytes[..text.len()].copy_from_slice(text);
         Self { bytes, len: text.len() as u8 }
     }
@@ -89,7 +89,7 @@ impl LongText {
 
 impl Default for LongText {
     fn default() -> Self {
-        Self { bytes: [0; ROOM], len: 0 }
+        Self { bytes: [0; CAPACITY], len: 0 }
     }
 }
 

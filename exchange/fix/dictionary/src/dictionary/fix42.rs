@@ -35,16 +35,16 @@ pub static FIX42: Dictionary = Dictionary {
     ],
     last_reject_reason: 11,
     heard: &[
-        MessageRule::plain("0", &[], &[112]),
-        MessageRule::plain("1", &[112], &[]),
-        MessageRule::plain("2", &[7, 16], &[]),
-        MessageRule { ignored: &[ENCODED_TEXT], ..MessageRule::plain("3", &[45], &[371, 372, 373, 58]) },
-        MessageRule::plain("4", &[36], &[123]),
-        MessageRule { ignored: &[ENCODED_TEXT], ..MessageRule::plain("5", &[], &[58]) },
+        MessageRule::new("0", &[], &[112]),
+        MessageRule::new("1", &[112], &[]),
+        MessageRule::new("2", &[7, 16], &[]),
+        MessageRule { ignored: &[ENCODED_TEXT], ..MessageRule::new("3", &[45], &[371, 372, 373, 58]) },
+        MessageRule::new("4", &[36], &[123]),
+        MessageRule { ignored: &[ENCODED_TEXT], ..MessageRule::new("5", &[], &[58]) },
         MessageRule {
             ignored: &[&[383]],
             groups: &[Group { count: 384, first: 372, others: &[385], groups: &[] }],
-            ..MessageRule::plain("A", &[98, 108], &[141, 95, 96, 35002, 35003])
+            ..MessageRule::new("A", &[98, 108], &[141, 95, 96, 35002, 35003])
         },
         MessageRule {
             msg_type: "D",
@@ -89,7 +89,7 @@ pub static FIX42: Dictionary = Dictionary {
                 groups: &[],
             }],
         },
-        MessageRule { ignored: &[&[338, 339]], ..MessageRule::plain("g", &[335, 263], &[336]) },
+        MessageRule { ignored: &[&[338, 339]], ..MessageRule::new("g", &[335, 263], &[336]) },
         quotes::MASS_QUOTE_42,
         quotes::QUOTE_CANCEL_42,
         ledger::OPEN_ACCOUNT,
@@ -99,7 +99,7 @@ pub static FIX42: Dictionary = Dictionary {
         ledger::LEDGER_BATCH,
     ],
     said: &[
-        MessageRule::plain(
+        MessageRule::new(
             "8",
             &[37, 17, 20, 150, 39, 55, 54, 151, 14, 6],
             &[
@@ -107,18 +107,18 @@ pub static FIX42: Dictionary = Dictionary {
                 47, 76, 109, 377, 439, 440,
             ],
         ),
-        MessageRule::plain("9", &[37, 11, 41, 39, 434], &[60, 102, 58]),
+        MessageRule::new("9", &[37, 11, 41, 39, 434], &[60, 102, 58]),
         super::fix44::NEWS,
-        MessageRule::plain("j", &[372, 380], &[45, 379, 58]),
+        MessageRule::new("j", &[372, 380], &[45, 379, 58]),
         MessageRule {
             groups: &[super::fix44::TICK_RULES],
-            ..MessageRule::plain(
+            ..MessageRule::new(
                 "d",
                 &[320, 322, 393],
                 &[323, 55, 107, 15, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
             )
         },
-        MessageRule::plain("h", &[336, 340], &[335, 325, 58]),
+        MessageRule::new("h", &[336, 340], &[335, 325, 58]),
         quotes::ACKNOWLEDGEMENT,
         ledger::LEDGER_REPORT,
     ],

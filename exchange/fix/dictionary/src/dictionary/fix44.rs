@@ -38,16 +38,16 @@ pub static FIX44: Dictionary = Dictionary {
     ],
     last_reject_reason: 99,
     heard: &[
-        MessageRule::plain("0", &[], &[112]),
-        MessageRule::plain("1", &[112], &[]),
-        MessageRule::plain("2", &[7, 16], &[]),
-        MessageRule { ignored: &[ENCODED_TEXT], ..MessageRule::plain("3", &[45], &[371, 372, 373, 58]) },
-        MessageRule::plain("4", &[36], &[123]),
-        MessageRule { ignored: &[ENCODED_TEXT], ..MessageRule::plain("5", &[], &[58]) },
+        MessageRule::new("0", &[], &[112]),
+        MessageRule::new("1", &[112], &[]),
+        MessageRule::new("2", &[7, 16], &[]),
+        MessageRule { ignored: &[ENCODED_TEXT], ..MessageRule::new("3", &[45], &[371, 372, 373, 58]) },
+        MessageRule::new("4", &[36], &[123]),
+        MessageRule { ignored: &[ENCODED_TEXT], ..MessageRule::new("5", &[], &[58]) },
         MessageRule {
             ignored: &[&[95, 96, 383, 464]],
             groups: &[Group { count: 384, first: 372, others: &[385], groups: &[] }],
-            ..MessageRule::plain("A", &[98, 108], &[141, 789, 553, 554, 35002, 35003])
+            ..MessageRule::new("A", &[98, 108], &[141, 789, 553, 554, 35002, 35003])
         },
         MessageRule {
             msg_type: "D",
@@ -133,7 +133,7 @@ pub static FIX44: Dictionary = Dictionary {
             ignored: &[&[15, 58, 263, 336, 625, 668, 827, 869], ENCODED_TEXT, INSTRUMENT],
             groups: &[SECURITY_IDS, EVENTS, ATTRIBUTES, UNDERLYINGS, LEGS],
         },
-        MessageRule { ignored: &[&[338, 339, 625]], ..MessageRule::plain("g", &[335, 263], &[336]) },
+        MessageRule { ignored: &[&[338, 339, 625]], ..MessageRule::new("g", &[335, 263], &[336]) },
         quotes::MASS_QUOTE_44,
         quotes::QUOTE_CANCEL_44,
         ledger::OPEN_ACCOUNT,
@@ -145,7 +145,7 @@ pub static FIX44: Dictionary = Dictionary {
     said: &[
         MessageRule {
             groups: &[PARTIES],
-            ..MessageRule::plain(
+            ..MessageRule::new(
                 "8",
                 &[37, 17, 150, 39, 54, 151, 14, 6],
                 &[
@@ -154,10 +154,10 @@ pub static FIX44: Dictionary = Dictionary {
                 ],
             )
         },
-        MessageRule::plain("9", &[37, 11, 41, 39, 434], &[60, 102, 58]),
+        MessageRule::new("9", &[37, 11, 41, 39, 434], &[60, 102, 58]),
         NEWS,
-        MessageRule::plain("j", &[372, 380], &[45, 379, 58]),
-        MessageRule::plain("r", &[37, 530, 531], &[11, 60, 532, 533, 58]),
+        MessageRule::new("j", &[372, 380], &[45, 379, 58]),
+        MessageRule::new("r", &[37, 530, 531], &[11, 60, 532, 533, 58]),
         MessageRule {
             groups: &[Group {
                 count: 146,
@@ -165,17 +165,17 @@ pub static FIX44: Dictionary = Dictionary {
                 others: &[107, 15, 561, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
                 groups: &[TICK_RULES],
             }],
-            ..MessageRule::plain("y", &[320, 322, 560], &[393, 893])
+            ..MessageRule::new("y", &[320, 322, 560], &[393, 893])
         },
         MessageRule {
             groups: &[TICK_RULES],
-            ..MessageRule::plain(
+            ..MessageRule::new(
                 "d",
                 &[320, 322, 323],
                 &[55, 107, 15, 561, 58, 1148, 1149, 5049, 5050, 5051, 5052, 5053],
             )
         },
-        MessageRule::plain("h", &[336, 340], &[335, 325, 58]),
+        MessageRule::new("h", &[336, 340], &[335, 325, 58]),
         quotes::ACKNOWLEDGEMENT,
         ledger::LEDGER_REPORT,
     ],
@@ -360,5 +360,5 @@ static FORMATS: [Format; 957] = by_tag(&[
 /// News(B), which tells a client that reports are no longer available. FIX 4.2 has the same layout.
 pub(super) const NEWS: MessageRule = MessageRule {
     groups: &[Group { count: 33, first: 58, others: &[], groups: &[] }],
-    ..MessageRule::plain("B", &[148, 33], &[])
+    ..MessageRule::new("B", &[148, 33], &[])
 };

@@ -8,13 +8,13 @@ use crate::tags::msg_type;
 /// A request to open an account.
 pub(super) const OPEN_ACCOUNT: MessageRule = MessageRule {
     ignored: &[&[tags::TRANSACT_TIME]],
-    ..MessageRule::plain(msg_type::OPEN_ACCOUNT_REQUEST, &[tags::LEDGER_REQ_ID, tags::LEDGER_ACCOUNT], &[])
+    ..MessageRule::new(msg_type::OPEN_ACCOUNT_REQUEST, &[tags::LEDGER_REQ_ID, tags::LEDGER_ACCOUNT], &[])
 };
 
 /// A request for a transfer, a hold or a cross-cluster transfer.
 pub(super) const TRANSFER: MessageRule = MessageRule {
     ignored: &[&[tags::TRANSACT_TIME]],
-    ..MessageRule::plain(
+    ..MessageRule::new(
         msg_type::TRANSFER_REQUEST,
         &[
             tags::LEDGER_REQ_ID,
@@ -37,7 +37,7 @@ pub(super) const TRANSFER: MessageRule = MessageRule {
 /// A request to post or void a hold or a cross-cluster transfer.
 pub(super) const RESOLVE_HOLD: MessageRule = MessageRule {
     ignored: &[&[tags::TRANSACT_TIME]],
-    ..MessageRule::plain(
+    ..MessageRule::new(
         msg_type::RESOLVE_HOLD_REQUEST,
         &[tags::LEDGER_REQ_ID, tags::HOLD_ID, tags::HOLD_ACTION],
         &[tags::TRANSFER_AMOUNT, tags::CURRENCY, tags::SENT_BY, tags::LEDGER_REJ_REASON],
@@ -53,7 +53,7 @@ pub(super) const TRANSFER_LEGS: MessageRule = MessageRule {
         others: &[tags::LEG_AMOUNT],
         groups: &[],
     }],
-    ..MessageRule::plain(
+    ..MessageRule::new(
         msg_type::TRANSFER_LEGS_REQUEST,
         &[tags::LEDGER_REQ_ID, tags::CURRENCY],
         &[tags::TRANSFER_CODE, tags::TRANSFER_REFERENCE],
@@ -63,7 +63,7 @@ pub(super) const TRANSFER_LEGS: MessageRule = MessageRule {
 /// A batch of ledger operations, carried in RawData(96) in the log's binary encoding.
 pub(super) const LEDGER_BATCH: MessageRule = MessageRule {
     ignored: &[&[tags::TRANSACT_TIME]],
-    ..MessageRule::plain(
+    ..MessageRule::new(
         msg_type::LEDGER_BATCH_REQUEST,
         &[tags::BATCH_ID, tags::RAW_DATA_LENGTH, tags::RAW_DATA],
         &[],
@@ -71,7 +71,7 @@ pub(super) const LEDGER_BATCH: MessageRule = MessageRule {
 };
 
 /// The outcome of a request to the ledger.
-pub(super) const LEDGER_REPORT: MessageRule = MessageRule::plain(
+pub(super) const LEDGER_REPORT: MessageRule = MessageRule::new(
     msg_type::LEDGER_REPORT,
     &[tags::EXEC_ID, tags::LEDGER_RESULT, tags::TRANSACT_TIME],
     &[

@@ -16,11 +16,11 @@ pub static FIX42_MARKET_DATA: Dictionary = Dictionary {
     heard: &[
         MessageRule {
             groups: &[ENTRY_TYPES, Group { count: 146, first: 55, others: &RELATED_SYMBOL, groups: &[] }],
-            ..MessageRule::plain("V", REQUIRED, &[265, 266])
+            ..MessageRule::new("V", REQUIRED, &[265, 266])
         },
         MessageRule {
             ignored: &[&[15, 336], fix42::INSTRUMENT],
-            ..MessageRule::plain("e", &[324, 55, 263], &[])
+            ..MessageRule::new("e", &[324, 55, 263], &[])
         },
     ],
     said: &[],

@@ -56,17 +56,17 @@ impl Tags {
 /// The tags that a message type allows in its header, body and trailer, excluding repeating groups, and those
 /// that it requires.
 #[derive(Clone, Copy)]
-pub(super) struct PlainFields {
+pub(super) struct FastPathFields {
     parts: [Tags; 3],
     required: Tags,
 }
 
 const _: () = assert!(!tags::is_header(0) && !tags::is_trailer(0), "an invalid tag is in no part");
 
-static OF_FIX42: [PlainFields; FIX42.heard.len()] = PlainFields::of_all(FIX42.heard);
-static OF_FIX44: [PlainFields; FIX44.heard.len()] = PlainFields::of_all(FIX44.heard);
+static OF_FIX42: [FastPathFields; FIX42.heard.len()] = FastPathFields::of_all(FIX42.heard);
+static OF_FIX44: [FastPathFields; FIX44.heard.len()] = FastPathFields::of_all(FIX44.heard);
 
-impl PlainFields {
+impl FastPathFields {
     /// Returns the precomputed tag sets for the dictionary's rule at index `rule`. Only `FIX42` and `FIX44`
     /// have them.
     pub(super) fn find(dictionary: &Dictionary, rule: usize) -> Option<&'static Self> {
@@ -213,7 +213,7 @@ mod tests {
             let is_plain =
                 |rule: &MessageRule| rule.groups.iter().all(|group| !rule.required.contains(&group.count));
             for (at, rule) in dictionary.heard.iter().enumerate().filter(|(_, rule)| is_plain(rule)) {
-                let plain = PlainFields::find(dictionary, at).unwrap();
+                let plain = FastPathFields::find(dictionary, at).unwrap();
                 let (mut valid, mut accepted) = (0, 0);
                 for _ in 0..3_000 {
                     let text = message(dictionary, rule, &mut random);

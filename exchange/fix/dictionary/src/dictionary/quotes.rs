@@ -43,13 +43,13 @@ pub(super) const MASS_QUOTE_42: MessageRule = MessageRule {
             groups: &[],
         }],
     }],
-    ..MessageRule::plain("i", &[117, 296], QUOTE_OPTIONS)
+    ..MessageRule::new("i", &[117, 296], QUOTE_OPTIONS)
 };
 
 pub(super) const QUOTE_CANCEL_42: MessageRule = MessageRule {
     ignored: &[&[131, 336]],
     groups: &[Group { count: 295, first: 55, others: joined!(fix42::INSTRUMENT, &[311]), groups: &[] }],
-    ..MessageRule::plain("Z", &[117, 298, 295], &[301])
+    ..MessageRule::new("Z", &[117, 298, 295], &[301])
 };
 
 pub(super) const MASS_QUOTE_44: MessageRule = MessageRule {
@@ -78,7 +78,7 @@ pub(super) const MASS_QUOTE_44: MessageRule = MessageRule {
             ],
         },
     ],
-    ..MessageRule::plain("i", &[117, 296], joined!(&[537], QUOTE_OPTIONS))
+    ..MessageRule::new("i", &[117, 296], joined!(&[537], QUOTE_OPTIONS))
 };
 
 pub(super) const QUOTE_CANCEL_44: MessageRule = MessageRule {
@@ -92,7 +92,7 @@ pub(super) const QUOTE_CANCEL_44: MessageRule = MessageRule {
             groups: &[SECURITY_IDS, EVENTS, UNDERLYINGS, LEGS],
         },
     ],
-    ..MessageRule::plain("Z", &[117, 298], &[301])
+    ..MessageRule::new("Z", &[117, 298], &[301])
 };
 
 pub(super) const ACKNOWLEDGEMENT: MessageRule = MessageRule {
@@ -102,5 +102,5 @@ pub(super) const ACKNOWLEDGEMENT: MessageRule = MessageRule {
         others: &[],
         groups: &[Group { count: 295, first: 299, others: &[55, 368], groups: &[] }],
     }],
-    ..MessageRule::plain("b", &[297], &[117, 300, 58])
+    ..MessageRule::new("b", &[297], &[117, 300, 58])
 };

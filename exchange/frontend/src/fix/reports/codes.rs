@@ -16,7 +16,7 @@ pub(super) const fn side(side: Side) -> char {
 
 /// Side (54) of a refused order. The client's value is mapped to one that every client's dictionary has: buy,
 /// sell or undisclosed.
-pub(super) const fn refused_side(sent: char) -> char {
+pub(super) const fn rejected_side(sent: char) -> char {
     match sent {
         // 3 is buy minus.
         '1' | '3' => '1',

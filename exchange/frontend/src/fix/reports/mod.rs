@@ -15,7 +15,7 @@ mod status;
 mod tests;
 
 use crate::exchange::reference_data::{Decimals, Instruments};
-use crate::fix::requests::RefusedOrder;
+use crate::fix::requests::RejectedOrder;
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session};
 use hashbrown::HashMap;
@@ -37,8 +37,8 @@ pub(crate) use codes::overload_text;
 use dialect::{Dialect, ReportKind};
 pub(crate) use reference_data::{answer, max_answers, report_phase};
 pub(crate) use refusals::{
-    GatewayReportId, refuse_cancel, refuse_mass_cancel, refuse_order, refuse_query, refused_order,
-    refused_replace,
+    GatewayReportId, reject_cancel, reject_mass_cancel, reject_order, reject_query, rejected_order,
+    rejected_replace,
 };
 
 /// Symbol (55) of a report without an instrument.
@@ -165,9 +165,9 @@ impl Report<'_> {
                 report
                     .write(fix, now, msg_type::ORDER_MASS_CANCEL_REPORT, |f| report.mass_cancelled(f, done));
             }
-            EventData::MassCancelRejected(refused) => {
+            EventData::MassCancelRejected(rejected) => {
                 report.write(fix, now, msg_type::ORDER_MASS_CANCEL_REPORT, |f| {
-                    report.mass_cancel_rejected(f, refused);
+                    report.mass_cancel_rejected(f, rejected);
                 });
             }
             EventData::StatusReported(reported) => {
@@ -181,7 +181,7 @@ impl Report<'_> {
             }
             EventData::StatusRejected(rejected) => {
                 report.write(fix, now, msg_type::BUSINESS_MESSAGE_REJECT, |f| {
-                    report.refuse_query(f, msg_type::ORDER_STATUS_REQUEST, rejected.asked, rejected.reason);
+                    report.reject_query(f, msg_type::ORDER_STATUS_REQUEST, rejected.asked, rejected.reason);
                 });
             }
             EventData::MassStatusReported(reported) => {
@@ -192,7 +192,7 @@ impl Report<'_> {
             }
             EventData::MassStatusRejected(rejected) => {
                 report.write(fix, now, msg_type::BUSINESS_MESSAGE_REJECT, |f| {
-                    report.refuse_query(
+                    report.reject_query(
                         f,
                         msg_type::ORDER_MASS_STATUS_REQUEST,
                         rejected.request,
@@ -373,15 +373,17 @@ impl Report<'_> {
 
     fn rejected(&self, f: &mut Fields<'_>, rejected: &Rejected) {
         let (order, terms) = (rejected.order, rejected.order.terms);
-        let refused = RefusedOrder::attached(order.cl_ord_id, self.attached);
+        let by_gateway = RejectedOrder::attached(order.cl_ord_id, self.attached);
         let state = match self.extension {
             Some(EventExtension::Order(state)) => Some(state),
             _ => None,
         };
         let explain = |f: &mut Fields<'_>| {
             f.u64(tags::ORD_REJ_REASON, self.dialect.ord_rej_reason(rejected.reason));
-            let text = match &refused {
-                Some(refused) if refused.reason.to_reject_reason() == rejected.reason => &refused.text,
+            let text = match &by_gateway {
+                Some(by_gateway) if by_gateway.reason.to_reject_reason() == rejected.reason => {
+                    &by_gateway.text
+                }
                 _ if self.attached.get(AttachmentKind::Amount).is_some() => {
                     codes::amount_reject_text(rejected.reason)
                 }
@@ -392,7 +394,7 @@ impl Report<'_> {
                 original => f.text(tags::TEXT, format_args!("{text}: it names order {original}")),
             }
         };
-        if state.is_none() && refused.is_none() {
+        if state.is_none() && by_gateway.is_none() {
             return self.order(f, ReportKind::Rejected, &order, explain);
         }
         // If the ClOrdID (11) is a duplicate, report the existing order's state, so that the client does not
@@ -405,8 +407,8 @@ impl Report<'_> {
         let status = state.map_or(OrderStatus::Rejected, |state| state.status);
         self.dialect.write_kind(f, ReportKind::Rejected, codes::status(status));
         account(f, order.account);
-        match &refused {
-            Some(refused) => refusals::write_instrument(f, refused, self.attached),
+        match &by_gateway {
+            Some(by_gateway) => refusals::write_instrument(f, by_gateway, self.attached),
             None => {
                 self.symbol(f, terms.instrument);
                 f.char(tags::SIDE, self.side(terms.side));
@@ -414,8 +416,8 @@ impl Report<'_> {
         }
         if let Some(state) = state {
             self.state(f, state, self.decimals(terms.instrument));
-        } else if let Some(refused) = &refused {
-            refusals::write_quantities(f, refused);
+        } else if let Some(by_gateway) = &by_gateway {
+            refusals::write_quantities(f, by_gateway);
         }
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
         explain(f);
@@ -546,11 +548,11 @@ impl Report<'_> {
         f.u64(tags::TOTAL_AFFECTED_ORDERS, u64::from(done.count));
     }
 
-    fn mass_cancel_rejected(&self, f: &mut Fields<'_>, refused: &MassCancelRejected) {
-        self.mass(f, refused.request, codes::mass_scope(refused.scope));
+    fn mass_cancel_rejected(&self, f: &mut Fields<'_>, rejected: &MassCancelRejected) {
+        self.mass(f, rejected.request, codes::mass_scope(rejected.scope));
         f.char(tags::MASS_CANCEL_RESPONSE, '0');
-        f.u64(tags::MASS_CANCEL_REJECT_REASON, codes::mass_cancel_reject_reason(refused.reason));
-        f.str(tags::TEXT, codes::reject_text(refused.reason));
+        f.u64(tags::MASS_CANCEL_REJECT_REASON, codes::mass_cancel_reject_reason(rejected.reason));
+        f.str(tags::TEXT, codes::reject_text(rejected.reason));
     }
 
     /// Writes the fields common to every OrderMassCancelReport (r). The command's log sequence number serves

@@ -105,7 +105,7 @@ fn definitions<O: Outbox>(
 ) {
     let dialect = Dialect::of(fix);
     let is_list = request.instruments == InstrumentFilter::All;
-    let refusal = match request.instruments {
+    let rejection = match request.instruments {
         InstrumentFilter::All if !dialect.lists_by_definitions() => {
             Some("SecurityRequestType(321)=3: ask for the list with SecurityListRequest(x)")
         }
@@ -125,7 +125,7 @@ fn definitions<O: Outbox>(
             write(f);
         });
     };
-    if let Some(text) = refusal {
+    if let Some(text) = rejection {
         return send(&|f| {
             dialect.write_no_definition(f, matches!(request.instruments, InstrumentFilter::Unknown(_)));
             if let InstrumentFilter::Unknown(symbol) = request.instruments {

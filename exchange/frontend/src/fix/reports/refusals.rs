@@ -3,7 +3,9 @@
 
 use super::{Dialect, ReportKind, codes, order_id, short_sale, write_route};
 use crate::exchange::reference_data::Instruments;
-use crate::fix::requests::{RefusalReason, RefusedCancel, RefusedMassCancel, RefusedOrder, RefusedQuery};
+use crate::fix::requests::{
+    RejectedCancel, RejectedMassCancel, RejectedOrder, RejectedQuery, RejectionReason,
+};
 use fix::tags::{self, msg_type};
 use fix::{Fields, Outbox, Session, decimal};
 use wire::command::{NewOrder, ReplaceOrder};
@@ -11,92 +13,92 @@ use wire::event::ResponseTo;
 use wire::{Attachments, Nanos, OrderId};
 
 /// Reports a refused order. The ExecID (17) shows that the report is the gateway's own.
-pub(crate) fn refuse_order<O: Outbox>(
+pub(crate) fn reject_order<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,
     exec_id: &GatewayReportId,
-    refused: &RefusedOrder,
+    rejected: &RejectedOrder,
     attached: Attachments<'_>,
 ) {
     let dialect = Dialect::of(fix);
     fix.send(now, msg_type::EXECUTION_REPORT, |f| {
         write_route(f, attached);
         order_id(f, OrderId(0));
-        f.bytes(tags::CL_ORD_ID, attached.string_of(refused.cl_ord_id).as_bytes());
+        f.bytes(tags::CL_ORD_ID, attached.string_of(rejected.cl_ord_id).as_bytes());
         exec_id.write(f, tags::EXEC_ID);
         dialect.write_kind(f, ReportKind::Rejected, '8');
-        write_instrument(f, refused, attached);
-        write_quantities(f, refused);
+        write_instrument(f, rejected, attached);
+        write_quantities(f, rejected);
         f.timestamp(tags::TRANSACT_TIME, now);
-        f.u64(tags::ORD_REJ_REASON, dialect.ord_rej_reason(refused.reason.to_reject_reason()));
-        f.str(tags::TEXT, &refused.text);
+        f.u64(tags::ORD_REJ_REASON, dialect.ord_rej_reason(rejected.reason.to_reject_reason()));
+        f.str(tags::TEXT, &rejected.text);
         dialect.write_repeated(f, attached);
     });
 }
 
 /// Symbol (55) and Side (54) of a refused order.
-pub(super) fn write_instrument(f: &mut Fields<'_>, refused: &RefusedOrder, attached: Attachments<'_>) {
-    f.bytes(tags::SYMBOL, &refused.symbol);
-    f.char(tags::SIDE, short_sale(attached).unwrap_or(codes::refused_side(refused.side)));
+pub(super) fn write_instrument(f: &mut Fields<'_>, rejected: &RejectedOrder, attached: Attachments<'_>) {
+    f.bytes(tags::SYMBOL, &rejected.symbol);
+    f.char(tags::SIDE, short_sale(attached).unwrap_or(codes::rejected_side(rejected.side)));
 }
 
 /// The quantities of a refused order.
-pub(super) fn write_quantities(f: &mut Fields<'_>, refused: &RefusedOrder) {
-    f.bytes(tags::ORDER_QTY, &refused.qty);
+pub(super) fn write_quantities(f: &mut Fields<'_>, rejected: &RejectedOrder) {
+    f.bytes(tags::ORDER_QTY, &rejected.qty);
     f.u64(tags::LEAVES_QTY, 0);
     f.u64(tags::CUM_QTY, 0);
     f.u64(tags::AVG_PX, 0);
 }
 
 /// Answers a refused cancel or replace.
-pub(crate) fn refuse_cancel<O: Outbox>(
+pub(crate) fn reject_cancel<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,
-    refused: &RefusedCancel,
+    rejected: &RejectedCancel,
     attached: Attachments<'_>,
 ) {
     let dialect = Dialect::of(fix);
     fix.send(now, msg_type::ORDER_CANCEL_REJECT, |f| {
         write_route(f, attached);
         order_id(f, OrderId(0));
-        f.bytes(tags::CL_ORD_ID, attached.string_of(refused.cl_ord_id).as_bytes());
-        f.bytes(tags::ORIG_CL_ORD_ID, attached.string_of(refused.orig_cl_ord_id).as_bytes());
+        f.bytes(tags::CL_ORD_ID, attached.string_of(rejected.cl_ord_id).as_bytes());
+        f.bytes(tags::ORIG_CL_ORD_ID, attached.string_of(rejected.orig_cl_ord_id).as_bytes());
         f.char(tags::ORD_STATUS, '8');
         f.timestamp(tags::TRANSACT_TIME, now);
-        f.char(tags::CXL_REJ_RESPONSE_TO, codes::response_to(refused.response_to));
-        f.u64(tags::CXL_REJ_REASON, dialect.cxl_rej_reason(refused.reason.to_reject_reason()));
-        f.str(tags::TEXT, &refused.text);
+        f.char(tags::CXL_REJ_RESPONSE_TO, codes::response_to(rejected.response_to));
+        f.u64(tags::CXL_REJ_REASON, dialect.cxl_rej_reason(rejected.reason.to_reject_reason()));
+        f.str(tags::TEXT, &rejected.text);
     });
 }
 
 /// Answers a refused mass cancel.
-pub(crate) fn refuse_mass_cancel<O: Outbox>(
+pub(crate) fn reject_mass_cancel<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,
-    refused: &RefusedMassCancel,
+    rejected: &RejectedMassCancel,
     attached: Attachments<'_>,
 ) {
     fix.send(now, msg_type::ORDER_MASS_CANCEL_REPORT, |f| {
         write_route(f, attached);
-        f.bytes(tags::CL_ORD_ID, attached.string_of(refused.cl_ord_id).as_bytes());
+        f.bytes(tags::CL_ORD_ID, attached.string_of(rejected.cl_ord_id).as_bytes());
         order_id(f, OrderId(0));
-        f.bytes(tags::MASS_CANCEL_REQUEST_TYPE, &refused.request_type);
+        f.bytes(tags::MASS_CANCEL_REQUEST_TYPE, &rejected.request_type);
         f.char(tags::MASS_CANCEL_RESPONSE, '0');
-        f.u64(tags::MASS_CANCEL_REJECT_REASON, refused.reason);
+        f.u64(tags::MASS_CANCEL_REJECT_REASON, rejected.reason);
         f.timestamp(tags::TRANSACT_TIME, now);
-        f.str(tags::TEXT, &refused.text);
+        f.str(tags::TEXT, &rejected.text);
     });
 }
 
 /// Rejects a query with a BusinessMessageReject (j). The query must be the message that the session is
 /// currently processing.
-pub(crate) fn refuse_query<O: Outbox>(
+pub(crate) fn reject_query<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,
-    refused: &RefusedQuery,
+    rejected: &RejectedQuery,
     attached: Attachments<'_>,
 ) {
-    let RefusedQuery { request, reason, text } = refused;
+    let RejectedQuery { request, reason, text } = rejected;
     fix.business_reject_current(now, *reason, &attached.string_of(*request), format_args!("{text}"));
 }
 
@@ -120,15 +122,15 @@ impl GatewayReportId {
 }
 
 /// Builds the rejection for an order that has already been parsed into a command.
-pub(crate) fn refused_order(
+pub(crate) fn rejected_order(
     order: &NewOrder,
     attached: Attachments<'_>,
     instruments: &Instruments,
-    reason: RefusalReason,
+    reason: RejectionReason,
     text: &str,
-) -> RefusedOrder {
-    if let Some(invalid) = RefusedOrder::attached(order.cl_ord_id, attached) {
-        return RefusedOrder { reason, text: text.to_owned(), ..invalid };
+) -> RejectedOrder {
+    if let Some(invalid) = RejectedOrder::attached(order.cl_ord_id, attached) {
+        return RejectedOrder { reason, text: text.to_owned(), ..invalid };
     }
     let terms = order.terms;
     let instrument = terms.instrument;
@@ -136,7 +138,7 @@ pub(crate) fn refused_order(
     let symbol = known.map(|known| known.symbol.as_bytes().into());
     let mut qty = Vec::new();
     decimal::write_scaled(&mut qty, { terms.qty }.0, known.map_or(0, |known| known.decimals.qty));
-    RefusedOrder {
+    RejectedOrder {
         cl_ord_id: order.cl_ord_id,
         symbol: symbol.unwrap_or_else(|| instrument.to_string().into_bytes().into()),
         side: codes::side(terms.side),
@@ -147,12 +149,12 @@ pub(crate) fn refused_order(
 }
 
 /// The refusal of a replace that cannot be accepted now.
-pub(crate) fn refused_replace(replace: &ReplaceOrder, text: &str) -> RefusedCancel {
-    RefusedCancel {
+pub(crate) fn rejected_replace(replace: &ReplaceOrder, text: &str) -> RejectedCancel {
+    RejectedCancel {
         cl_ord_id: replace.cl_ord_id,
         orig_cl_ord_id: replace.orig_cl_ord_id,
         response_to: ResponseTo::Replace,
-        reason: RefusalReason::Temporary,
+        reason: RejectionReason::Temporary,
         text: text.to_owned(),
     }
 }

@@ -24,8 +24,9 @@ struct ClosedOrder {
     status: OrderStatus,
     instrument: InstrumentId,
     side: char,
-    /// CumQty (14), and the sum of price times quantity.
+    /// CumQty (14).
     cum: Qty,
+    /// The sum of price times quantity over all fills.
     notional: Notional,
 }
 
@@ -63,7 +64,7 @@ impl Report<'_> {
 
     /// Rejects a status query with a BusinessMessageReject (j), which implies nothing about the order's
     /// status.
-    pub(super) fn refuse_query(&self, f: &mut Fields<'_>, msg_type: &str, id: ClOrdId, reason: RejectReason) {
+    pub(super) fn reject_query(&self, f: &mut Fields<'_>, msg_type: &str, id: ClOrdId, reason: RejectReason) {
         f.str(tags::REF_MSG_TYPE, msg_type);
         f.bytes(tags::BUSINESS_REJECT_REF_ID, self.attached.string_of(id).as_bytes());
         f.u64(tags::BUSINESS_REJECT_REASON, OTHER);

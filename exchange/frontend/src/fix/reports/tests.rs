@@ -2,7 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
 use super::*;
-use crate::fix::requests::{RefusalReason, RefusedCancel, RefusedMassCancel, RefusedOrder};
+use crate::fix::requests::{RejectedCancel, RejectedMassCancel, RejectedOrder, RejectionReason};
 use fix::reject_texts::reject_reason;
 use fix::{Config, FieldTable, MemoryOutbox, Output, Scan, Version, scan};
 use wire::command::{MassScope, Side, TimeInForce};
@@ -242,37 +242,37 @@ fn every_reject_reason_has_a_code_of_the_version() {
                     orig_cl_ord_id: name("mine"),
                 });
                 let (cl_ord_id, orig_cl_ord_id) = (name("c"), name("mine"));
-                let refused = RefusedCancel {
+                let rejected = RejectedCancel {
                     cl_ord_id,
                     orig_cl_ord_id,
                     response_to,
-                    reason: RefusalReason::Invalid(reason),
+                    reason: RejectionReason::Invalid(reason),
                     text: "no".to_owned(),
                 };
-                refuse_cancel(&mut session.fix, NOW, &refused, wire::Attachments::NONE);
+                reject_cancel(&mut session.fix, NOW, &rejected, wire::Attachments::NONE);
                 session.take_messages();
             }
-            let refused = RefusedOrder {
+            let rejected = RejectedOrder {
                 cl_ord_id: name("x"),
                 symbol: b"NIX".as_slice().into(),
                 side: '5',
                 qty: b"1.5".as_slice().into(),
-                reason: RefusalReason::Invalid(reason),
+                reason: RejectionReason::Invalid(reason),
                 text: "no".to_owned(),
             };
             let lane = cluster::GatewayInstance { gateway: NodeId(10), incarnation: Incarnation(2) };
-            refuse_order(
+            reject_order(
                 &mut session.fix,
                 NOW,
                 &GatewayReportId { instance: lane, count: 1 },
-                &refused,
+                &rejected,
                 wire::Attachments::NONE,
             );
             session.take_messages();
             let scope = MassScope::Session;
-            let refused =
+            let rejected =
                 session.report(&MassCancelRejected { request: name("m"), scope, reason, reserved: [0; 2] });
-            assert_eq!(refused.is_empty(), version == Version::Fix42, "{refused}");
+            assert_eq!(rejected.is_empty(), version == Version::Fix42, "{rejected}");
         }
         for reason in every::<CancelReason>() {
             for request in [ClOrdId::default(), name("c")] {
@@ -309,8 +309,8 @@ fn status_requests_are_answered_with_the_state_or_a_reason() {
                 let report = session.report(&done);
                 assert!(report.contains("|37=5|11=mine|") && report.contains("|151=0|14=4|6="), "{report}");
                 for reason in every::<RejectReason>() {
-                    let refused = StatusRejected { instrument, side, reason, reserved, asked, request };
-                    let report = session.report(&refused);
+                    let rejected = StatusRejected { instrument, side, reason, reserved, asked, request };
+                    let report = session.report(&rejected);
                     assert_eq!(report.contains("|35=8|"), reason == RejectReason::UnknownOrder, "{report}");
                 }
             }
@@ -323,8 +323,8 @@ fn status_requests_are_answered_with_the_state_or_a_reason() {
     );
     for scope in every::<MassScope>() {
         for reason in every::<RejectReason>() {
-            let refused = MassStatusRejected { request, instrument, scope, reason, reserved: [0; 2] };
-            let report = session.report(&refused);
+            let rejected = MassStatusRejected { request, instrument, scope, reason, reserved: [0; 2] };
+            let report = session.report(&rejected);
             assert_eq!(report.contains("|911=0|912=Y|"), reason == RejectReason::UnknownOrder, "{report}");
         }
     }
@@ -339,10 +339,10 @@ fn a_mass_cancel_has_a_summary_in_versions_that_have_mass_cancels() {
     }
     let (request_type, text) = (b"7".as_slice().into(), "no".to_owned());
     let mut session = TestSession::new(Version::Fix44);
-    refuse_mass_cancel(
+    reject_mass_cancel(
         &mut session.fix,
         NOW,
-        &RefusedMassCancel { cl_ord_id: name("m"), request_type, reason: 0, text },
+        &RejectedMassCancel { cl_ord_id: name("m"), request_type, reason: 0, text },
         wire::Attachments::NONE,
     );
     assert_eq!(session.take_messages().len(), 1);

@@ -2,7 +2,7 @@
 //! instructions. Because they pass through the log, any gateway can echo them without storing orders.
 //! Attachments require rules version 6.
 
-use super::Refusal;
+use super::Rejection;
 use fix::{Fields, Message, Version, session, tags};
 use wire::attachment::{NamedOrder, ShortSale};
 use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, OrderId};
@@ -61,7 +61,7 @@ pub(super) fn read(
     message: &Message<'_>,
     version: Version,
     to: &mut AttachmentBuffer,
-) -> Result<(), Refusal> {
+) -> Result<(), Rejection> {
     let mut length = 0;
     for (tag, value) in message.fields().filter(|(tag, _)| return_tag(*tag).is_some() || is_repeated(*tag)) {
         length += "123=|".len() + value.len();
@@ -69,7 +69,7 @@ pub(super) fn read(
             let why = format!(
                 "routing fields, parties and the other fields that reports repeat may have {MAX_REPEATED_BYTES} bytes together"
             );
-            return Err(Refusal::Id(session::out_of_range(message, tag), why));
+            return Err(Rejection::Id(session::out_of_range(message, tag), why));
         }
     }
     if length > 0 {

@@ -4,7 +4,7 @@
 //! Each request's id is an idempotency key, so a client that is unsure of the outcome can safely resend it.
 //! Amounts are converted exactly and never rounded.
 
-use super::{Refusal, RefusedQuery, read_id, read_key};
+use super::{RejectedQuery, Rejection, read_id, read_key};
 use crate::exchange::reference_data::{Currency, Instruments};
 use fix::decimal::DecimalError;
 use fix::{FieldError, Message, amount, session, tags};
@@ -129,7 +129,7 @@ pub(super) fn read(
     client_seq: u32,
     instruments: &Instruments,
     attached: &mut AttachmentBuffer,
-) -> Result<LedgerRequest, Refusal> {
+) -> Result<LedgerRequest, Rejection> {
     if message.msg_type() == b"UB" {
         let token = message.u64(tags::BATCH_ID)?;
         let id = ClOrdId::new(message.required(tags::BATCH_ID)?).ok().filter(|_| token > 0);
@@ -144,7 +144,7 @@ pub(super) fn read(
     let reader =
         RequestReader { message, instruments, id: read_id(message, tags::LEDGER_REQ_ID, instruments.rules)? };
     if !instruments.rules.has_ledger() {
-        return Err(reader.refused(UNSUPPORTED, NEEDS_RULES_3.to_owned()));
+        return Err(reader.rejected(UNSUPPORTED, NEEDS_RULES_3.to_owned()));
     }
     match message.msg_type() {
         b"UA" => {
@@ -160,24 +160,24 @@ pub(super) fn read(
         }
         b"UR" => reader.resolve(session, client_seq).map(LedgerRequest::Resolve),
         b"UL" => reader.legs(session, client_seq, attached),
-        _ => Err(Refusal::Unsupported),
+        _ => Err(Rejection::Unsupported),
     }
 }
 
 impl RequestReader<'_> {
-    fn refused(&self, reason: u64, text: String) -> Refusal {
-        Refusal::Query(RefusedQuery { request: self.id, reason, text })
+    fn rejected(&self, reason: u64, text: String) -> Rejection {
+        Rejection::Query(RejectedQuery { request: self.id, reason, text })
     }
 
-    fn account_name(&self, tag: u32) -> Result<AccountName, Refusal> {
+    fn account_name(&self, tag: u32) -> Result<AccountName, Rejection> {
         self.name_of(tag, self.message.required(tag)?)
     }
 
-    fn name_of(&self, tag: u32, value: &[u8]) -> Result<AccountName, Refusal> {
+    fn name_of(&self, tag: u32, value: &[u8]) -> Result<AccountName, Rejection> {
         read_key(self.message, tag, value, self.instruments.rules).map(|key| zerocopy::transmute!(key))
     }
 
-    fn transfer(&self, session: SessionId, client_seq: u32) -> Result<TransferMoney, Refusal> {
+    fn transfer(&self, session: SessionId, client_seq: u32) -> Result<TransferMoney, Rejection> {
         let message = self.message;
         let (currency, known) = self.currency()?;
         let mode = match message.optional(tags::TRANSFER_MODE, |message, tag| message.char(tag))? {
@@ -191,7 +191,7 @@ impl RequestReader<'_> {
         let timeout = self.number(tags::HOLD_TIMEOUT)?;
         if timeout > 0 && mode == TransferMode::Immediate {
             let text = "HoldTimeout(5007) is allowed with TransferMode(5006)=2 only";
-            return Err(self.refused(OTHER, text.to_owned()));
+            return Err(self.rejected(OTHER, text.to_owned()));
         }
         Ok(TransferMoney {
             session,
@@ -211,18 +211,18 @@ impl RequestReader<'_> {
     }
 
     /// Parses a cross-cluster transfer: a TransferRequest with ToCluster (5027).
-    fn send(&self, session: SessionId, client_seq: u32) -> Result<SendMoney, Refusal> {
+    fn send(&self, session: SessionId, client_seq: u32) -> Result<SendMoney, Rejection> {
         let message = self.message;
         self.require_cross_cluster_transfers()?;
         let misplaced = [tags::TRANSFER_MODE, tags::HOLD_TIMEOUT, tags::AMOUNT_RULE];
         if let Some(tag) = misplaced.into_iter().find(|tag| message.get(*tag).is_some()) {
             let name = tags::name(tag).unwrap_or_default();
-            return Err(self.refused(OTHER, format!("{name}({tag}) is not allowed with ToCluster(5027)")));
+            return Err(self.rejected(OTHER, format!("{name}({tag}) is not allowed with ToCluster(5027)")));
         }
         let (currency, known) = self.currency()?;
         let cluster = String::from_utf8_lossy(message.required(tags::TO_CLUSTER)?);
         let via = AccountName::of_cluster(&cluster)
-            .map_err(|error| self.refused(OTHER, format!("ToCluster(5027)={cluster} {error}")))?;
+            .map_err(|error| self.rejected(OTHER, format!("ToCluster(5027)={cluster} {error}")))?;
         Ok(SendMoney {
             session,
             client_seq,
@@ -238,27 +238,27 @@ impl RequestReader<'_> {
         })
     }
 
-    fn require_cross_cluster_transfers(&self) -> Result<(), Refusal> {
+    fn require_cross_cluster_transfers(&self) -> Result<(), Rejection> {
         if !self.instruments.rules.has_cross_cluster_transfers() {
-            return Err(self.refused(UNSUPPORTED, NEEDS_RULES_4.to_owned()));
+            return Err(self.rejected(UNSUPPORTED, NEEDS_RULES_4.to_owned()));
         }
         Ok(())
     }
 
     /// Parses the post or void of a cross-cluster transfer: a ResolveHoldRequest with SentBy (5028).
-    fn resolve_sent(&self, session: SessionId, client_seq: u32) -> Result<ResolveSent, Refusal> {
+    fn resolve_sent(&self, session: SessionId, client_seq: u32) -> Result<ResolveSent, Rejection> {
         let message = self.message;
         self.require_cross_cluster_transfers()?;
         if message.get(tags::TRANSFER_AMOUNT).is_some() {
             let text =
                 "TransferAmount(5005) is not allowed with SentBy(5028): all of the money is posted, or none";
-            return Err(self.refused(OTHER, text.to_owned()));
+            return Err(self.rejected(OTHER, text.to_owned()));
         }
         let action = self.action()?;
         let reason: u8 = self.number(tags::LEDGER_REJ_REASON)?;
         if reason != 0 && action == HoldAction::Post {
             let text = "LedgerRejReason(5024) is allowed with HoldAction(5012)=2 only";
-            return Err(self.refused(OTHER, text.to_owned()));
+            return Err(self.rejected(OTHER, text.to_owned()));
         }
         let sent = read_id(message, tags::HOLD_ID, self.instruments.rules)?;
         let participant = ParticipantId(self.number(tags::SENT_BY)?);
@@ -275,7 +275,7 @@ impl RequestReader<'_> {
     }
 
     /// HoldAction (5012).
-    fn action(&self) -> Result<HoldAction, Refusal> {
+    fn action(&self) -> Result<HoldAction, Rejection> {
         match self.message.char(tags::HOLD_ACTION)? {
             '1' => Ok(HoldAction::Post),
             '2' => Ok(HoldAction::Void),
@@ -283,7 +283,7 @@ impl RequestReader<'_> {
         }
     }
 
-    fn resolve(&self, session: SessionId, client_seq: u32) -> Result<ResolveHold, Refusal> {
+    fn resolve(&self, session: SessionId, client_seq: u32) -> Result<ResolveHold, Rejection> {
         let message = self.message;
         let action = self.action()?;
         let amount = match (message.get(tags::TRANSFER_AMOUNT), action) {
@@ -292,7 +292,7 @@ impl RequestReader<'_> {
             (Some(_), _) => {
                 let text =
                     "TransferAmount(5005) is allowed with HoldAction(5012)=1 only: a void releases all";
-                return Err(self.refused(OTHER, text.to_owned()));
+                return Err(self.rejected(OTHER, text.to_owned()));
             }
         };
         let hold = read_id(message, tags::HOLD_ID, self.instruments.rules)?;
@@ -304,14 +304,14 @@ impl RequestReader<'_> {
         command: LedgerBatch,
         bytes: &[u8],
         attached: &mut AttachmentBuffer,
-    ) -> Result<LedgerRequest, Refusal> {
+    ) -> Result<LedgerRequest, Rejection> {
         if !self.instruments.rules.has_ledger_batches() {
-            return Err(self.refused(UNSUPPORTED, NEEDS_RULES_6.to_owned()));
+            return Err(self.rejected(UNSUPPORTED, NEEDS_RULES_6.to_owned()));
         }
         let operations = Operations::read(bytes)
-            .map_err(|error| self.refused(UNSUPPORTED, format!("RawData(96): {error}")))?;
+            .map_err(|error| self.rejected(UNSUPPORTED, format!("RawData(96): {error}")))?;
         if let Some(why) = operations.too_new_for(self.instruments.rules) {
-            return Err(self.refused(UNSUPPORTED, format!("RawData(96): {why}")));
+            return Err(self.rejected(UNSUPPORTED, format!("RawData(96): {why}")));
         }
         Ok(LedgerRequest::Batch(BatchRequest::attach(command, self.id, operations, attached)))
     }
@@ -323,7 +323,7 @@ impl RequestReader<'_> {
         session: SessionId,
         client_seq: u32,
         attached: &mut AttachmentBuffer,
-    ) -> Result<LedgerRequest, Refusal> {
+    ) -> Result<LedgerRequest, Rejection> {
         let (message, id) = (self.message, self.id);
         message.required(tags::NO_LEDGER_LEGS)?;
         let (currency, known) = self.currency()?;
@@ -338,7 +338,7 @@ impl RequestReader<'_> {
                 (tags::LEG_AMOUNT, Some(leg)) => {
                     let amount = self.parse_amount(tag, value, known)?;
                     if !has_batches && i64::try_from(amount).is_err() {
-                        return Err(self.refused(OTHER, too_large(tag)));
+                        return Err(self.rejected(OTHER, too_large(tag)));
                     }
                     leg.amount = Money(amount);
                 }
@@ -347,15 +347,15 @@ impl RequestReader<'_> {
         }
         let most = if has_batches { MAX_BATCH_LEGS } else { MAX_LEGS };
         if !(2..=most).contains(&legs.len()) {
-            return Err(self.refused(OTHER, format!("NoLedgerLegs(5013) must be 2 to {most}")));
+            return Err(self.rejected(OTHER, format!("NoLedgerLegs(5013) must be 2 to {most}")));
         }
         if let Some(at) = legs.iter().position(|leg| { leg.amount } == Money(0)) {
             let text = format!("LegAmount(5014) is missing or zero in leg {}", at + 1);
-            return Err(self.refused(OTHER, text));
+            return Err(self.rejected(OTHER, text));
         }
         if legs.iter().try_fold(0_i128, |sum, leg| sum.checked_add({ leg.amount }.0)) != Some(0) {
             let text = "LegAmount(5014): the amounts of all legs must add up to zero";
-            return Err(self.refused(OTHER, text.to_owned()));
+            return Err(self.rejected(OTHER, text.to_owned()));
         }
         let body =
             Legs { id, currency, code: self.number(tags::TRANSFER_CODE)?, reference: self.reference()? };
@@ -371,32 +371,32 @@ impl RequestReader<'_> {
     }
 
     /// Currency (15).
-    fn currency(&self) -> Result<(CurrencyId, Currency), Refusal> {
+    fn currency(&self) -> Result<(CurrencyId, Currency), Rejection> {
         let code = self.message.required(tags::CURRENCY)?;
-        self.instruments
-            .find_currency(code)
-            .ok_or_else(|| self.refused(OTHER, format!("Currency(15)={} is not known here", Printable(code))))
+        self.instruments.find_currency(code).ok_or_else(|| {
+            self.rejected(OTHER, format!("Currency(15)={} is not known here", Printable(code)))
+        })
     }
 
     /// TransferAmount (5005).
-    fn amount(&self, currency: Currency) -> Result<Money, Refusal> {
+    fn amount(&self, currency: Currency) -> Result<Money, Rejection> {
         let tag = tags::TRANSFER_AMOUNT;
         match self.parse_amount(tag, self.message.required(tag)?, currency)? {
             amount if amount > 0 => Ok(Money(amount)),
-            _ => Err(self.refused(OTHER, "TransferAmount(5005) must be above zero".to_owned())),
+            _ => Err(self.rejected(OTHER, "TransferAmount(5005) must be above zero".to_owned())),
         }
     }
 
     /// Parses an amount in `currency`. Excess decimal places are rejected, never rounded.
-    fn parse_amount(&self, tag: u32, text: &[u8], currency: Currency) -> Result<i128, Refusal> {
+    fn parse_amount(&self, tag: u32, text: &[u8], currency: Currency) -> Result<i128, Rejection> {
         let Currency { code, decimals } = currency;
         amount::parse(text, decimals).map_err(|error| match error {
             DecimalError::Junk => session::out_of_range(self.message, tag).into(),
-            DecimalError::Overflow => self.refused(OTHER, too_large(tag)),
+            DecimalError::Overflow => self.rejected(OTHER, too_large(tag)),
             DecimalError::TooManyDecimals => {
                 let (name, text) = (tags::name(tag).unwrap_or_default(), Printable(text));
                 let text = format!("{name}({tag})={text} has more than the {decimals} decimals of {code}");
-                self.refused(OTHER, text)
+                self.rejected(OTHER, text)
             }
         })
     }
@@ -411,13 +411,13 @@ impl RequestReader<'_> {
     }
 
     /// TransferReference (5010): 16 bytes as a UUID or in hexadecimal digits.
-    fn reference(&self) -> Result<[u8; 16], Refusal> {
+    fn reference(&self) -> Result<[u8; 16], Rejection> {
         let Some(text) = self.message.get(tags::TRANSFER_REFERENCE) else { return Ok([0; 16]) };
         let digits: String =
             text.iter().map(|byte| char::from(*byte)).filter(|digit| *digit != '-').collect();
         wire::hexadecimal(&digits).ok_or_else(|| {
             let text = "TransferReference(5010) must be a UUID, or 32 hexadecimal digits";
-            self.refused(OTHER, text.to_owned())
+            self.rejected(OTHER, text.to_owned())
         })
     }
 }

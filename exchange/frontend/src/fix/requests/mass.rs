@@ -1,6 +1,6 @@
 //! Parses OrderMassCancelRequest (q), OrderStatusRequest (H) and OrderMassStatusRequest (AF) messages.
 
-use super::{Refusal, read_account, read_id, read_instrument, read_side};
+use super::{Rejection, read_account, read_id, read_instrument, read_side};
 use crate::exchange::reference_data::Instruments;
 use fix::{FieldError, Message, tags};
 use wire::attachment::{CancelAfter, KillSwitch, NamedOrder};
@@ -9,7 +9,7 @@ use wire::{AccountId, AttachmentBuffer, ClOrdId, InstrumentId, OrderId, Rules, S
 
 /// The contents of the OrderMassCancelReport (r) that rejects a mass cancel.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct RefusedMassCancel {
+pub(crate) struct RejectedMassCancel {
     pub(crate) cl_ord_id: ClOrdId,
     /// MassCancelRequestType (530), as the client sent it.
     pub(crate) request_type: Box<[u8]>,
@@ -121,19 +121,24 @@ pub(super) fn mass_cancel(
     client_seq: u32,
     instruments: &Instruments,
     attached: &mut AttachmentBuffer,
-) -> Result<MassCancel, Refusal> {
+) -> Result<MassCancel, Rejection> {
     let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
     let request_type = message.required(tags::MASS_CANCEL_REQUEST_TYPE)?;
-    let refused = |InvalidSelection { reason, text }| {
-        Refusal::MassCancel(RefusedMassCancel { cl_ord_id, request_type: request_type.into(), reason, text })
+    let rejected = |InvalidSelection { reason, text }| {
+        Rejection::MassCancel(RejectedMassCancel {
+            cl_ord_id,
+            request_type: request_type.into(),
+            reason,
+            text,
+        })
     };
     let OrderSelection { scope, instrument, account } =
-        read_selection(message, tags::MASS_CANCEL_REQUEST_TYPE, instruments)?.map_err(refused)?;
+        read_selection(message, tags::MASS_CANCEL_REQUEST_TYPE, instruments)?.map_err(rejected)?;
     read_participant_options(message, scope, attached)
-        .map_err(|text| refused(InvalidSelection { reason: NOT_SUPPORTED, text: text.to_owned() }))?;
+        .map_err(|text| rejected(InvalidSelection { reason: NOT_SUPPORTED, text: text.to_owned() }))?;
     if let Some(delay) = message.optional(tags::CANCEL_AFTER, Message::u64)? {
         let problem = |why: String| {
-            refused(InvalidSelection { reason: NOT_SUPPORTED, text: format!("CancelAfter(5029) {why}") })
+            rejected(InvalidSelection { reason: NOT_SUPPORTED, text: format!("CancelAfter(5029) {why}") })
         };
         match u32::try_from(delay) {
             _ if !instruments.rules.has_attachments() => {
@@ -156,7 +161,7 @@ pub(super) fn mass_cancel(
 
 /// The contents of the BusinessMessageReject (j) that rejects a query, quote or ledger request.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct RefusedQuery {
+pub(crate) struct RejectedQuery {
     /// BusinessRejectRefID (379).
     pub(crate) request: ClOrdId,
     /// BusinessRejectReason (380).
@@ -177,14 +182,14 @@ pub(super) fn status(
     session: SessionId,
     client_seq: u32,
     instruments: &Instruments,
-) -> Result<StatusRequest, Refusal> {
+) -> Result<StatusRequest, Rejection> {
     let request = match message.get(tags::ORD_STATUS_REQ_ID) {
         Some(_) => read_id(message, tags::ORD_STATUS_REQ_ID, instruments.rules)?,
         None => ClOrdId::default(),
     };
     let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
     let side = read_side(message, instruments.rules)?
-        .map_err(|(_, text)| Refusal::Query(RefusedQuery { request: cl_ord_id, reason: OTHER, text }))?;
+        .map_err(|(_, text)| Rejection::Query(RejectedQuery { request: cl_ord_id, reason: OTHER, text }))?;
     let instrument = message.get(tags::SYMBOL).and_then(|symbol| instruments.find_symbol(symbol));
     Ok(StatusRequest {
         session,
@@ -202,13 +207,13 @@ pub(super) fn mass_status(
     session: SessionId,
     client_seq: u32,
     instruments: &Instruments,
-) -> Result<MassStatusRequest, Refusal> {
+) -> Result<MassStatusRequest, Rejection> {
     let request = read_id(message, tags::MASS_STATUS_REQ_ID, instruments.rules)?;
     let OrderSelection { scope, instrument, account } =
         read_selection(message, tags::MASS_STATUS_REQ_TYPE, instruments)?.map_err(
             |InvalidSelection { reason, text }| {
                 let reason = if reason == UNKNOWN_SECURITY { NO_SUCH_SECURITY } else { OTHER };
-                Refusal::Query(RefusedQuery { request, reason, text })
+                Rejection::Query(RejectedQuery { request, reason, text })
             },
         )?;
     Ok(MassStatusRequest { session, client_seq, scope, reserved: [0; 3], instrument, account, request })

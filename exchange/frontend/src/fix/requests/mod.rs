@@ -31,8 +31,8 @@ use zerocopy::TryFromBytes;
 
 pub(crate) use attachments::{MAX_REPEATED_BYTES, repeated_fields_of};
 pub(crate) use ledger::{BatchRequest, LedgerRequest};
-pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RefusedMassCancel, RefusedQuery};
-pub(crate) use plain::{likely_ids, read_plain};
+pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RejectedMassCancel, RejectedQuery};
+pub(crate) use plain::{likely_ids, read_fast_path};
 pub(crate) use quotes::QuoteRequest;
 pub(crate) use reference_data::{
     DefinitionsRequest, InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic,
@@ -97,7 +97,7 @@ impl PossResendRequest {
 
 /// Extends a command with the gateway's rejection reason, so that the engine rejects it. A long `text` is
 /// truncated.
-pub(crate) fn refuse<B: Copy>(body: B, reason: RefusalReason, text: &str) -> Extended<B, GatewayRefusal> {
+pub(crate) fn reject<B: Copy>(body: B, reason: RejectionReason, text: &str) -> Extended<B, GatewayRefusal> {
     let text = text.as_bytes();
     let text = RefusalText::new(&text[..text.len().min(RefusalText::MAX)]).unwrap_or_default();
     let extension = GatewayRefusal { reason: reason.to_reject_reason(), reserved: [0; 3], text };
@@ -171,7 +171,7 @@ impl Request {
 /// Why the gateway rejects a message instead of turning it into a command. Each variant maps to a FIX
 /// response.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Refusal {
+pub(crate) enum Rejection {
     /// The message type is not supported: BusinessMessageReject (j), 380=3.
     Unsupported,
     /// A field is wrong: session Reject (3).
@@ -179,18 +179,18 @@ pub(crate) enum Refusal {
     /// An id or echoed field is too long or invalid: session Reject (3), with a text that explains the limit.
     Id(FieldError, String),
     /// The order is refused: ExecutionReport (8) with ExecType (150) 8.
-    Order(RefusedOrder),
+    Order(RejectedOrder),
     /// The cancel or replace is refused: OrderCancelReject (9).
-    Cancel(RefusedCancel),
+    Cancel(RejectedCancel),
     /// The mass cancel is refused: OrderMassCancelReport (r) with 531=0.
-    MassCancel(RefusedMassCancel),
+    MassCancel(RejectedMassCancel),
     /// The query is refused: BusinessMessageReject (j).
-    Query(RefusedQuery),
+    Query(RejectedQuery),
 }
 
 /// Why the gateway refuses an order, a cancel or a replace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RefusalReason {
+pub(crate) enum RejectionReason {
     /// The request is invalid. The reason uses the engine's rejection codes.
     Invalid(RejectReason),
     /// The request is valid and may be accepted later: the exchange is overloaded or halted, or the session
@@ -198,7 +198,7 @@ pub(crate) enum RefusalReason {
     Temporary,
 }
 
-impl RefusalReason {
+impl RejectionReason {
     /// Converts to the reason code used in the log and in FIX. Neither has a code for overload, so `BookFull`
     /// is used, as in released versions.
     pub(crate) const fn to_reject_reason(self) -> RejectReason {
@@ -211,17 +211,17 @@ impl RefusalReason {
 
 /// The contents of the ExecutionReport (8) that rejects an order.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct RefusedOrder {
+pub(crate) struct RejectedOrder {
     pub(crate) cl_ord_id: ClOrdId,
     pub(crate) symbol: Box<[u8]>,
     /// Side (54), as the client sent it.
     pub(crate) side: char,
     pub(crate) qty: Box<[u8]>,
-    pub(crate) reason: RefusalReason,
+    pub(crate) reason: RejectionReason,
     pub(crate) text: String,
 }
 
-impl RefusedOrder {
+impl RejectedOrder {
     /// Each field is truncated to this many bytes when attached to the command.
     const MAX_VALUE: usize = 400;
 
@@ -242,7 +242,7 @@ impl RefusedOrder {
         });
     }
 
-    /// Decodes the rejection stored by [`RefusedOrder::attach_to`], if there is one.
+    /// Decodes the rejection stored by [`RejectedOrder::attach_to`], if there is one.
     pub(crate) fn attached(cl_ord_id: ClOrdId, attachments: Attachments<'_>) -> Option<Self> {
         let (reason, fields) =
             RejectReason::try_read_from_prefix(attachments.get(AttachmentKind::Refusal)?).ok()?;
@@ -254,7 +254,7 @@ impl RefusedOrder {
             symbol: value(b"55=").into(),
             side: char::from(*value(b"54=").first()?),
             qty: value(b"38=").into(),
-            reason: RefusalReason::Invalid(reason),
+            reason: RejectionReason::Invalid(reason),
             text: String::from_utf8_lossy(value(b"58=")).into_owned(),
         })
     }
@@ -262,15 +262,15 @@ impl RefusedOrder {
 
 /// The contents of the OrderCancelReject (9) that rejects a cancel or replace.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct RefusedCancel {
+pub(crate) struct RejectedCancel {
     pub(crate) cl_ord_id: ClOrdId,
     pub(crate) orig_cl_ord_id: ClOrdId,
     pub(crate) response_to: ResponseTo,
-    pub(crate) reason: RefusalReason,
+    pub(crate) reason: RejectionReason,
     pub(crate) text: String,
 }
 
-impl From<FieldError> for Refusal {
+impl From<FieldError> for Rejection {
     fn from(error: FieldError) -> Self {
         Self::Field(error)
     }
@@ -288,14 +288,14 @@ pub(crate) fn read(
     accounts: &DefaultAccounts,
     calendar: Option<&TradingCalendar>,
     attached: &mut AttachmentBuffer,
-) -> Result<Request, Refusal> {
+) -> Result<Request, Rejection> {
     attached.clear();
     let client_seq =
         u32::try_from(message.seq()?).map_err(|_| session::out_of_range(message, tags::MSG_SEQ_NUM))?;
     // The session core has checked that this is the session's version.
     let version = Version::of(message.begin_string()).unwrap_or_default();
     if !version.dictionary().supports(message.msg_type()) {
-        return Err(Refusal::Unsupported);
+        return Err(Rejection::Unsupported);
     }
     // Under older rules versions, engines do not understand commands with extensions.
     let has_extensions = instruments.rules.commands_have_extensions();
@@ -318,30 +318,30 @@ pub(crate) fn read(
             Ok(order) => Ok(Request::New(order)),
             // The order is invalid now, but its original may have been accepted and still be live. Request
             // its status instead of rejecting it.
-            Err(Refusal::Order(refused)) if is_poss_resend => {
+            Err(Rejection::Order(rejected)) if is_poss_resend => {
                 let terms = Terms::limit(InstrumentId::ALL, Side::Buy, Price(0), Qty(0));
-                let (cl_ord_id, account) = (refused.cl_ord_id, AccountId(0));
+                let (cl_ord_id, account) = (rejected.cl_ord_id, AccountId(0));
                 let order = NewOrder { session, client_seq, terms, cl_ord_id, account };
                 Ok(Request::Status(PossResendRequest::status_request(&order)))
             }
-            Err(Refusal::Order(refused)) if has_attachments => {
-                refused.attach_to(attached);
+            Err(Rejection::Order(rejected)) if has_attachments => {
+                rejected.attach_to(attached);
                 let instrument =
-                    instruments.find_symbol(&refused.symbol).map_or(InstrumentId::ALL, |found| found.id);
-                let side = if matches!(refused.side, '2' | '5' | '6') { Side::Sell } else { Side::Buy };
+                    instruments.find_symbol(&rejected.symbol).map_or(InstrumentId::ALL, |found| found.id);
+                let side = if matches!(rejected.side, '2' | '5' | '6') { Side::Sell } else { Side::Buy };
                 let (terms, cl_ord_id) =
-                    (Terms::limit(instrument, side, Price(0), Qty(0)), refused.cl_ord_id);
+                    (Terms::limit(instrument, side, Price(0), Qty(0)), rejected.cl_ord_id);
                 Ok(Request::New(NewOrder { session, client_seq, terms, cl_ord_id, account: AccountId(0) }))
             }
-            Err(refusal) => Err(refusal),
+            Err(rejection) => Err(rejection),
         },
         b"F" => match cancel(message, session, client_seq, instruments) {
             Ok(body) if is_poss_resend => {
                 Ok(Request::PossResend(PossResendRequest::Cancel(Extended { body, extension })))
             }
             Ok(cancel) => Ok(Request::Cancel(cancel)),
-            Err(Refusal::Cancel(refused)) if has_extensions => {
-                let RefusedCancel { cl_ord_id, orig_cl_ord_id, reason, text, .. } = refused;
+            Err(Rejection::Cancel(rejected)) if has_extensions => {
+                let RejectedCancel { cl_ord_id, orig_cl_ord_id, reason, text, .. } = rejected;
                 let (instrument, side, reserved) = (InstrumentId::ALL, Side::Buy, [0; 3]);
                 let body = CancelOrder {
                     session,
@@ -352,22 +352,22 @@ pub(crate) fn read(
                     cl_ord_id,
                     orig_cl_ord_id,
                 };
-                Ok(Request::Invalid(InvalidRequest::Cancel(refuse(body, reason, &text))))
+                Ok(Request::Invalid(InvalidRequest::Cancel(reject(body, reason, &text))))
             }
-            Err(refusal) => Err(refusal),
+            Err(rejection) => Err(rejection),
         },
         b"G" => match replace(message, session, client_seq, context) {
             Ok(body) if is_poss_resend => {
                 Ok(Request::PossResend(PossResendRequest::Replace(Extended { body, extension })))
             }
             Ok(replace) => Ok(Request::Replace(replace)),
-            Err(Refusal::Cancel(refused)) if has_extensions => {
-                let RefusedCancel { cl_ord_id, orig_cl_ord_id, reason, text, .. } = refused;
+            Err(Rejection::Cancel(rejected)) if has_extensions => {
+                let RejectedCancel { cl_ord_id, orig_cl_ord_id, reason, text, .. } = rejected;
                 let terms = Terms::limit(InstrumentId::ALL, Side::Buy, Price(0), Qty(0));
                 let body = ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id };
-                Ok(Request::Invalid(InvalidRequest::Replace(refuse(body, reason, &text))))
+                Ok(Request::Invalid(InvalidRequest::Replace(reject(body, reason, &text))))
             }
-            Err(refusal) => Err(refusal),
+            Err(rejection) => Err(rejection),
         },
         b"q" => {
             mass::mass_cancel(message, session, client_seq, instruments, attached).map(Request::MassCancel)
@@ -383,7 +383,7 @@ pub(crate) fn read(
         b"UA" | b"UT" | b"UR" | b"UL" | b"UB" => {
             ledger::read(message, session, client_seq, instruments, attached).map(Request::Ledger)
         }
-        _ => Err(Refusal::Unsupported),
+        _ => Err(Rejection::Unsupported),
     }
 }
 
@@ -394,24 +394,24 @@ fn new_order(
     context: order::TermsContext<'_>,
     accounts: &DefaultAccounts,
     attached: &mut AttachmentBuffer,
-) -> Result<NewOrder, Refusal> {
+) -> Result<NewOrder, Rejection> {
     let instruments = context.instruments;
     let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
     let sent_side = message.char(tags::SIDE)?;
-    let refused = |(reason, text): OrderProblem| {
-        Refusal::Order(RefusedOrder {
+    let rejected = |(reason, text): OrderProblem| {
+        Rejection::Order(RejectedOrder {
             cl_ord_id,
             symbol: message.get(tags::SYMBOL).unwrap_or_default().into(),
             side: sent_side,
             qty: message.get(tags::ORDER_QTY).unwrap_or_default().into(),
-            reason: RefusalReason::Invalid(reason),
+            reason: RejectionReason::Invalid(reason),
             text,
         })
     };
-    let side = read_side(message, instruments.rules)?.map_err(refused)?;
-    let terms = order::read_terms(message, side, context)?.map_err(refused)?;
-    let account = read_account(message)?.map_err(refused)?.unwrap_or_else(|| accounts.get(session));
-    if let Some(amount) = order::read_amount(message, instruments.get(terms.instrument))?.map_err(refused)? {
+    let side = read_side(message, instruments.rules)?.map_err(rejected)?;
+    let terms = order::read_terms(message, side, context)?.map_err(rejected)?;
+    let account = read_account(message)?.map_err(rejected)?.unwrap_or_else(|| accounts.get(session));
+    if let Some(amount) = order::read_amount(message, instruments.get(terms.instrument))?.map_err(rejected)? {
         attached.add(&amount);
     }
     Ok(NewOrder { session, client_seq, terms, cl_ord_id, account })
@@ -422,20 +422,20 @@ fn cancel(
     session: SessionId,
     client_seq: u32,
     instruments: &Instruments,
-) -> Result<CancelOrder, Refusal> {
+) -> Result<CancelOrder, Rejection> {
     let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
     let orig_cl_ord_id = read_id(message, tags::ORIG_CL_ORD_ID, instruments.rules)?;
-    let refused = |(reason, text): OrderProblem| {
-        Refusal::Cancel(RefusedCancel {
+    let rejected = |(reason, text): OrderProblem| {
+        Rejection::Cancel(RejectedCancel {
             cl_ord_id,
             orig_cl_ord_id,
             response_to: ResponseTo::Cancel,
-            reason: RefusalReason::Invalid(reason),
+            reason: RejectionReason::Invalid(reason),
             text,
         })
     };
-    let side = read_side(message, instruments.rules)?.map_err(refused)?;
-    let instrument = read_instrument(message, instruments)?.map_err(refused)?.id;
+    let side = read_side(message, instruments.rules)?.map_err(rejected)?;
+    let instrument = read_instrument(message, instruments)?.map_err(rejected)?.id;
     Ok(CancelOrder { session, client_seq, instrument, side, reserved: [0; 3], cl_ord_id, orig_cl_ord_id })
 }
 
@@ -444,21 +444,21 @@ fn replace(
     session: SessionId,
     client_seq: u32,
     context: order::TermsContext<'_>,
-) -> Result<ReplaceOrder, Refusal> {
+) -> Result<ReplaceOrder, Rejection> {
     let instruments = context.instruments;
     let cl_ord_id = read_id(message, tags::CL_ORD_ID, instruments.rules)?;
     let orig_cl_ord_id = read_id(message, tags::ORIG_CL_ORD_ID, instruments.rules)?;
-    let refused = |(reason, text): OrderProblem| {
-        Refusal::Cancel(RefusedCancel {
+    let rejected = |(reason, text): OrderProblem| {
+        Rejection::Cancel(RejectedCancel {
             cl_ord_id,
             orig_cl_ord_id,
             response_to: ResponseTo::Replace,
-            reason: RefusalReason::Invalid(reason),
+            reason: RejectionReason::Invalid(reason),
             text,
         })
     };
-    let side = read_side(message, instruments.rules)?.map_err(refused)?;
-    let terms = order::read_terms(message, side, context)?.map_err(refused)?;
+    let side = read_side(message, instruments.rules)?.map_err(rejected)?;
+    let terms = order::read_terms(message, side, context)?.map_err(rejected)?;
     Ok(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })
 }
 
@@ -541,14 +541,14 @@ fn read_side(message: &Message<'_>, rules: Rules) -> Result<Result<Side, OrderPr
 }
 
 /// Reads an id that the client gave to an order or a request.
-fn read_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Refusal> {
+fn read_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Rejection> {
     read_key(message, tag, message.required(tag)?, rules)
 }
 
 /// Converts an id or account name to its fixed-size key. [`attachments::add_strings`] attaches the full
 /// string separately.
 #[inline]
-fn read_key(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Refusal> {
+fn read_key(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Rejection> {
     if value.len() <= ClOrdId::MAX
         || !rules.allows_any_id()
         || !value.iter().all(|byte| (b' '..=b'~').contains(byte))
@@ -556,18 +556,18 @@ fn read_key(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Resu
         return encode_id(message, tag, value, rules);
     }
     ClOrdId::key_of(value)
-        .map_err(|error| Refusal::Id(session::out_of_range(message, tag), format!("it {error}")))
+        .map_err(|error| Rejection::Id(session::out_of_range(message, tag), format!("it {error}")))
 }
 
 /// Reads an id that must fit into its fixed-size key, because no full string is attached for it.
-fn read_short_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Refusal> {
+fn read_short_id(message: &Message<'_>, tag: u32, rules: Rules) -> Result<ClOrdId, Rejection> {
     encode_id(message, tag, message.required(tag)?, rules)
 }
 
 /// Encodes an id that must fit into its fixed-size key. Takes the value explicitly, because it may come from
 /// a repeating group.
 #[inline]
-fn encode_id(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Refusal> {
+fn encode_id(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Result<ClOrdId, Rejection> {
     let problem = match ClOrdId::encode(value) {
         Ok(id) if id.is_encoded() && !rules.allows_long_ids() => {
             format!(
@@ -579,7 +579,7 @@ fn encode_id(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Res
         Err(LongTextError::Empty) => return Err(FieldError::missing(tag).into()),
         Err(error) => format!("it {error}"),
     };
-    Err(Refusal::Id(session::out_of_range(message, tag), problem))
+    Err(Rejection::Id(session::out_of_range(message, tag), problem))
 }
 
 /// Reads what a Logon (A) says about cancel on disconnect. Fields that it leaves out are as `configured`.

@@ -23,7 +23,7 @@ pub(crate) fn likely_ids(bytes: &[u8]) -> impl Iterator<Item = ClOrdId> {
 /// Returns the same request and attachments as [`super::read`] would, or `None` if the message needs the
 /// general parser.
 #[inline]
-pub(crate) fn read_plain(
+pub(crate) fn read_fast_path(
     order: &PlainOrder<'_>,
     session: SessionId,
     self_trade: SelfTrade,

@@ -1,7 +1,7 @@
 //! Parses MassQuote (i) and QuoteCancel (Z) messages.
 
 use super::order::{TermsContext, read_self_trade};
-use super::{InstrumentFields, Refusal, RefusedQuery, encode_id, read_account, read_short_id};
+use super::{InstrumentFields, RejectedQuery, Rejection, encode_id, read_account, read_short_id};
 use crate::exchange::reference_data::{DefaultAccounts, Instruments};
 use fix::decimal::{self, DecimalError};
 use fix::{FieldError, Message, session, tags};
@@ -59,25 +59,27 @@ pub(super) fn read(
     TermsContext { instruments, self_trade, .. }: TermsContext<'_>,
     accounts: &DefaultAccounts,
     attached: &mut AttachmentBuffer,
-) -> Result<QuoteRequest, Refusal> {
+) -> Result<QuoteRequest, Rejection> {
     let id = read_short_id(message, tags::QUOTE_ID, instruments.rules)?;
-    let refused = |text: String| Refusal::Query(RefusedQuery { request: id, reason: 0, text });
+    let rejected = |text: String| Rejection::Query(RejectedQuery { request: id, reason: 0, text });
     if !instruments.rules.has_quotes() {
         let text =
             format!("quotes are not supported before the exchange's rules {}", Rules::ATTACHMENTS_SINCE);
         // BusinessRejectReason (380): unsupported message type.
-        return Err(Refusal::Query(RefusedQuery { request: id, reason: 3, text }));
+        return Err(Rejection::Query(RejectedQuery { request: id, reason: 3, text }));
     }
     let action = match message.get(tags::QUOTE_CANCEL_TYPE) {
         None => QuoteAction::Quote,
         Some(b"1") => QuoteAction::Cancel,
         Some(b"4") => QuoteAction::CancelAll,
         Some(_) => {
-            return Err(refused("QuoteCancelType(298) must be 1 (for symbols) or 4 (all quotes)".to_owned()));
+            return Err(rejected(
+                "QuoteCancelType(298) must be 1 (for symbols) or 4 (all quotes)".to_owned(),
+            ));
         }
     };
     if let Some(text) = unsupported(message).filter(|_| action == QuoteAction::Quote) {
-        return Err(refused(text.to_owned()));
+        return Err(rejected(text.to_owned()));
     }
     let fields = if action == QuoteAction::CancelAll {
         Vec::new()
@@ -85,7 +87,7 @@ pub(super) fn read(
         entry_fields(message, action, instruments.rules)?
     };
     if fields.len() > MAX_QUOTES || fields.is_empty() && action == QuoteAction::Cancel {
-        return Err(refused(format!(
+        return Err(rejected(format!(
             "the message has {} entries, and must have 1 to {MAX_QUOTES}",
             fields.len()
         )));
@@ -95,7 +97,7 @@ pub(super) fn read(
         client_seq,
         id,
         account: read_account(message)?
-            .map_err(|(_, text)| refused(text))?
+            .map_err(|(_, text)| rejected(text))?
             .unwrap_or_else(|| accounts.get(session)),
         protection: protection(message)?,
         action,
@@ -108,7 +110,7 @@ pub(super) fn read(
     if attach_settings(message, attached)? && !instruments.rules.protects_quantities() {
         let text =
             "the fields 5043 to 5047 begin with rules 7: an operator activates them with `lockstep rules 7`";
-        return Err(refused(text.to_owned()));
+        return Err(rejected(text.to_owned()));
     }
     let entries: Vec<_> = fields.iter().map(|fields| fields.entry(instruments)).collect();
     Ok(QuoteRequest::attach(command, &entries, attached))
@@ -186,7 +188,7 @@ fn entry_fields<'m>(
     message: &Message<'m>,
     action: QuoteAction,
     rules: Rules,
-) -> Result<Vec<EntryFields<'m>>, Refusal> {
+) -> Result<Vec<EntryFields<'m>>, Rejection> {
     let sizes = [tags::DEF_BID_SIZE, tags::DEF_OFFER_SIZE].map(|tag| message.get(tag));
     let (mut entries, mut set) = (Vec::<EntryFields<'_>>::new(), ClOrdId::default());
     for (tag, value) in message.fields() {

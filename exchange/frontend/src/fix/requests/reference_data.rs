@@ -1,7 +1,7 @@
 //! Parses SecurityListRequest (x), SecurityDefinitionRequest (c) and TradingSessionStatusRequest (g)
 //! messages.
 
-use super::{Refusal, RefusedQuery};
+use super::{RejectedQuery, Rejection};
 use crate::exchange::reference_data::Instruments;
 use fix::{FieldError, Message, session, tags};
 use wire::{ClOrdId, InstrumentId, Symbol};
@@ -66,7 +66,7 @@ pub(crate) enum InstrumentFilter {
 
 /// Reads the id of a request that the gateway answers itself. No other node sees the id, so long ids are
 /// allowed whatever rules version is active.
-fn read_short_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Refusal> {
+fn read_short_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Rejection> {
     super::read_short_id(message, tag, wire::Rules::LONG_IDS_SINCE)
 }
 
@@ -85,7 +85,7 @@ fn read_symbol(
 pub(super) fn securities(
     message: &Message<'_>,
     instruments: &Instruments,
-) -> Result<ReferenceDataRequest, Refusal> {
+) -> Result<ReferenceDataRequest, Rejection> {
     let id = read_short_id(message, tags::SECURITY_REQ_ID)?;
     let instruments = match message.required(tags::SECURITY_LIST_REQUEST_TYPE)? {
         b"0" => read_symbol(message, tags::SYMBOL, instruments)?,
@@ -110,7 +110,7 @@ pub(super) fn securities(
 pub(super) fn definition(
     message: &Message<'_>,
     instruments: &Instruments,
-) -> Result<ReferenceDataRequest, Refusal> {
+) -> Result<ReferenceDataRequest, Rejection> {
     let id = read_short_id(message, tags::SECURITY_REQ_ID)?;
     let instruments = match message.required(tags::SECURITY_REQUEST_TYPE)? {
         b"0" | b"1" => read_symbol(message, tags::SYMBOL, instruments)?,
@@ -131,7 +131,7 @@ pub(super) fn definition(
 pub(super) fn phase(
     message: &Message<'_>,
     instruments: &Instruments,
-) -> Result<ReferenceDataRequest, Refusal> {
+) -> Result<ReferenceDataRequest, Rejection> {
     let id = read_short_id(message, tags::TRAD_SES_REQ_ID)?;
     let instruments = match message.get(tags::TRADING_SESSION_ID) {
         None => InstrumentFilter::All,
@@ -139,7 +139,7 @@ pub(super) fn phase(
     };
     if let InstrumentFilter::Unknown(symbol) = instruments {
         let text = format!("TradingSessionID(336)={symbol} is not a symbol that is traded here");
-        return Err(Refusal::Query(RefusedQuery { request: id, reason: UNKNOWN_ID, text }));
+        return Err(Rejection::Query(RejectedQuery { request: id, reason: UNKNOWN_ID, text }));
     }
     let subscription =
         subscription(message)?.ok_or_else(|| FieldError::missing(tags::SUBSCRIPTION_REQUEST_TYPE))?;

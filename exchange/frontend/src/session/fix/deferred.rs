@@ -24,7 +24,7 @@ impl ClientSessions {
         let is_deferred = client.fix.session.outbox().waiting_records() > 0
             && !client.is_binary()
             && !client.fix.has_questions()
-            && self.has_room_to_defer(index);
+            && self.has_capacity_to_defer(index);
         if is_deferred {
             self.work.deferred.push((*cancel, ids, client.core.attached.clone()));
             self.clients[index].fix.handle_forwarded();
@@ -34,7 +34,7 @@ impl ClientSessions {
 
     /// Whether all deferred cancels and rejection records would still fit into the command window after one
     /// more request. They must fit, because a deferred cancel can no longer be rejected.
-    pub(super) fn has_room_to_defer(&self, index: usize) -> bool {
+    pub(super) fn has_capacity_to_defer(&self, index: usize) -> bool {
         let waiting = self.work.deferred.len() + self.clients[index].fix.session.outbox().waiting_records();
         let admission = &self.commands.admission;
         admission.in_flight() + (waiting + SPARE_COMMANDS) as u64 <= admission.limit()

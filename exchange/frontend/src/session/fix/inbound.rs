@@ -4,11 +4,11 @@
 //! so that a request is not executed twice, after a gateway may have rejected it, or after its trading day
 //! has ended.
 
-use super::poss_dup::{IdRetention, PossDupRequest, refused_upto};
+use super::poss_dup::{IdRetention, PossDupRequest, rejected_upto};
 use crate::exchange::used_ids::RequestIds;
 use crate::exchange::used_ids::send_checked;
 use crate::fix::reports::{self, GatewayReportId};
-use crate::fix::requests::{self, ReferenceDataRequest, Refusal, RefusalReason, RefusedOrder, Request};
+use crate::fix::requests::{self, ReferenceDataRequest, RejectedOrder, Rejection, RejectionReason, Request};
 use crate::session::client::{ClientSession, Obstacle};
 use crate::session::{ClientSessions, Out, SessionOutput};
 use fix::{Message, tags};
@@ -59,7 +59,7 @@ impl Resubmission {
     fn of(
         now: Nanos,
         message: &Message<'_>,
-        request: &Result<Request, Refusal>,
+        request: &Result<Request, Rejection>,
         uncertain_below: u64,
         orphaned_below: u64,
         day_began: Nanos,
@@ -105,7 +105,7 @@ impl ClientSessions {
     /// messages since the last committed delivery watermark.
     pub(in crate::session) fn process_fix(&mut self, now: Nanos, index: usize, out: Out<'_>) -> bool {
         loop {
-            if !self.work.deferred.is_empty() && !self.has_room_to_defer(index) {
+            if !self.work.deferred.is_empty() && !self.has_capacity_to_defer(index) {
                 self.send_deferred(now, index, out);
             }
             let client = &mut self.clients[index];
@@ -116,8 +116,8 @@ impl ClientSessions {
             }
             let (ClientSession { core, fix, .. }, exchange) = (&mut *client, &self.exchange);
             let (session, self_trade) = (core.id, core.self_trade);
-            let plain = fix.session.poll_plain_order(|order| {
-                let request = requests::read_plain(
+            let fast_path = fix.session.poll_plain_order(|order| {
+                let request = requests::read_fast_path(
                     order,
                     session,
                     self_trade,
@@ -127,7 +127,7 @@ impl ClientSessions {
                 );
                 Some((order.seq, request?))
             });
-            if let Some((seq, request)) = plain {
+            if let Some((seq, request)) = fast_path {
                 fix.last_request = seq;
                 b"D".as_slice().clone_into(&mut fix.last_type);
                 self.handle_new_request(now, index, Ok(request), out);
@@ -186,7 +186,7 @@ impl ClientSessions {
                             let (seq, resets) = (logon.seq, logon.reset);
                             self.request_logon(now, index, seq, resets, cancel, out);
                         }
-                        Err(error) => client.refuse_logon(now, &error.to_string()),
+                        Err(error) => client.reject_logon(now, &error.to_string()),
                     }
                 }
                 fix::Output::LoggedOn { heartbeat_secs, reset } => {
@@ -215,12 +215,12 @@ impl ClientSessions {
     /// Records in the log how far this gateway had rejected requests before another gateway took over the
     /// session.
     #[inline]
-    pub(in crate::session) fn send_refused_upto(&mut self, now: Nanos, index: usize, out: Out<'_>) {
+    pub(in crate::session) fn send_rejected_upto(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
-        if let Some(upto) = fix.refused_upto
-            && self.commands.try_send(now, &refused_upto(core.id, upto), out)
+        if let Some(upto) = fix.rejected_upto
+            && self.commands.try_send(now, &rejected_upto(core.id, upto), out)
         {
-            fix.refused_upto = None;
+            fix.rejected_upto = None;
         }
     }
 
@@ -229,7 +229,7 @@ impl ClientSessions {
         &mut self,
         now: Nanos,
         index: usize,
-        request: Result<Request, Refusal>,
+        request: Result<Request, Rejection>,
         out: Out<'_>,
     ) {
         match request {
@@ -239,7 +239,7 @@ impl ClientSessions {
                 }
                 self.check_ids(now, index, request, out);
             }
-            refusal => self.handle_request(now, index, &refusal, RequestIds::Unchecked, out),
+            rejection => self.handle_request(now, index, &rejection, RequestIds::Unchecked, out),
         }
     }
 
@@ -247,27 +247,27 @@ impl ClientSessions {
         &mut self,
         now: Nanos,
         index: usize,
-        request: Result<Request, Refusal>,
+        request: Result<Request, Rejection>,
         resubmission: Resubmission,
         out: Out<'_>,
     ) {
         match (resubmission, request) {
             (Resubmission::PossDup(None), Ok(request @ (Request::Ledger(_) | Request::Quote(_)))) => {
                 let text = if matches!(request, Request::Quote(_)) { QUOTES_RESENT } else { LEDGER_RESENT };
-                self.clients[index].refuse_for_now(now, Obstacle::Unavailable, request.id(), text);
+                self.clients[index].reject_as_retryable(now, Obstacle::Unavailable, request.id(), text);
             }
             (Resubmission::PossDup(request), _) => {
                 request.into_iter().for_each(|request| self.queue_poss_dup(now, index, request));
             }
             // The failed gateway may already have rejected this request, so it must not be executed now.
             (Resubmission::Orphaned, Ok(request)) => {
-                self.refuse_too_late(now, index, &request, 4, ORPHANED);
+                self.reject_too_late(now, index, &request, 4, ORPHANED);
             }
             (Resubmission::FormerDay, Ok(request)) => {
-                self.refuse_too_late(now, index, &request, 0, DAY_OVER);
+                self.reject_too_late(now, index, &request, 0, DAY_OVER);
             }
             (Resubmission::FormerDayResend, Ok(request)) => {
-                self.reject(now, index, request.id(), 0, FORMER_DAY);
+                self.business_reject(now, index, request.id(), 0, FORMER_DAY);
             }
             (_, request) => self.handle_new_request(now, index, request, out),
         }
@@ -275,39 +275,39 @@ impl ClientSessions {
 
     // -- answers of the gateway -----------------------------------------------------------------------------
 
-    pub(in crate::session) fn refuse(&mut self, now: Nanos, index: usize, refusal: &Refusal) {
+    pub(in crate::session) fn reject(&mut self, now: Nanos, index: usize, rejection: &Rejection) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
         let (fix, attached) = (&mut fix.session, core.attached.get());
-        match refusal {
-            Refusal::Unsupported => _ = fix.unsupported_current(now),
-            Refusal::Field(error) => _ = fix.reject_current(now, error),
-            Refusal::Id(error, why) => _ = fix.reject_current_because(now, error, format_args!("{why}")),
-            Refusal::Order(refused) => self.refuse_order(now, index, refused),
-            Refusal::Cancel(refused) => reports::refuse_cancel(fix, now, refused, attached),
-            Refusal::MassCancel(refused) => reports::refuse_mass_cancel(fix, now, refused, attached),
-            Refusal::Query(refused) => reports::refuse_query(fix, now, refused, attached),
+        match rejection {
+            Rejection::Unsupported => _ = fix.unsupported_current(now),
+            Rejection::Field(error) => _ = fix.reject_current(now, error),
+            Rejection::Id(error, why) => _ = fix.reject_current_because(now, error, format_args!("{why}")),
+            Rejection::Order(rejected) => self.reject_order(now, index, rejected),
+            Rejection::Cancel(rejected) => reports::reject_cancel(fix, now, rejected, attached),
+            Rejection::MassCancel(rejected) => reports::reject_mass_cancel(fix, now, rejected, attached),
+            Rejection::Query(rejected) => reports::reject_query(fix, now, rejected, attached),
         }
     }
 
-    pub(in crate::session) fn refuse_order(&mut self, now: Nanos, index: usize, refused: &RefusedOrder) {
+    pub(in crate::session) fn reject_order(&mut self, now: Nanos, index: usize, rejected: &RejectedOrder) {
         let id = self.next_report_id();
         let ClientSession { core, fix, .. } = &mut self.clients[index];
-        reports::refuse_order(&mut fix.session, now, &id, refused, core.attached.get());
+        reports::reject_order(&mut fix.session, now, &id, rejected, core.attached.get());
     }
 
     /// Rejects a resent request that is too late to execute. `code` is the BusinessRejectReason (380), which
     /// new orders do not use.
-    fn refuse_too_late(&mut self, now: Nanos, index: usize, request: &Request, code: u64, text: &str) {
+    fn reject_too_late(&mut self, now: Nanos, index: usize, request: &Request, code: u64, text: &str) {
         let Some(order) = request.new_order() else {
-            return self.reject(now, index, request.id(), code, text);
+            return self.business_reject(now, index, request.id(), code, text);
         };
         let (attached, reason) =
-            (self.clients[index].core.attached.get(), RefusalReason::Invalid(RejectReason::TooLate));
-        let refused = reports::refused_order(order, attached, &self.exchange.instruments, reason, text);
-        self.refuse_order(now, index, &refused);
+            (self.clients[index].core.attached.get(), RejectionReason::Invalid(RejectReason::TooLate));
+        let rejected = reports::rejected_order(order, attached, &self.exchange.instruments, reason, text);
+        self.reject_order(now, index, &rejected);
     }
 
-    fn reject(&mut self, now: Nanos, index: usize, id: ClOrdId, reason: u64, text: &str) {
+    fn business_reject(&mut self, now: Nanos, index: usize, id: ClOrdId, reason: u64, text: &str) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
         fix.reject_request(now, reason, &core.attached.get().string_of(id), text);
     }
@@ -326,7 +326,7 @@ impl ClientSessions {
         let messages = reports::max_answers(&self.exchange.instruments);
         if !self.clients[index].may_send(messages, self.commands.admission.committed()) {
             let text = "answers to earlier requests of this kind are still in flight: retry in a moment";
-            return self.reject(now, index, request.id, 0, text);
+            return self.business_reject(now, index, request.id, 0, text);
         }
         let id = self.next_report_id();
         reports::answer(&mut self.clients[index].fix.session, now, &id, request, &self.exchange.instruments);
@@ -346,7 +346,7 @@ impl ClientSessions {
             fix.poss_dup
                 .add(request)
                 .into_iter()
-                .for_each(|oldest| oldest.refuse_unchecked(&mut fix.session, now));
+                .for_each(|oldest| oldest.reject_unchecked(&mut fix.session, now));
             self.work.poss_dups.insert(index);
         }
     }
@@ -389,7 +389,7 @@ impl ClientSessions {
     }
 
     /// Rejects the resent requests that the engine does not know or could not look up.
-    pub(in crate::session) fn refuse_unknown_poss_dups(&mut self, now: Nanos, index: usize) {
+    pub(in crate::session) fn reject_unknown_poss_dups(&mut self, now: Nanos, index: usize) {
         while let Some(request) = self.clients[index].fix.poss_dup.poll_unknown() {
             // If the day ended before the query ran, the engine has also dropped the ids of executed orders,
             // so "unknown" proves nothing.
@@ -398,16 +398,16 @@ impl ClientSessions {
                 continue;
             }
             let (id, order) =
-                (self.next_report_id(), request.refused_order().filter(|_| retention == IdRetention::Kept));
+                (self.next_report_id(), request.rejected_order().filter(|_| retention == IdRetention::Kept));
             // Set PossResend, because another gateway may already have rejected this request.
             self.clients[index].fix.write_for_event(true, |session| match order {
-                Some(refused) => reports::refuse_order(session, now, &id, &refused, request.strings.get()),
-                None => request.refuse(session, now, retention),
+                Some(rejected) => reports::reject_order(session, now, &id, &rejected, request.strings.get()),
+                None => request.reject(session, now, retention),
             });
         }
         let fix = &mut self.clients[index].fix;
         while let Some(request) = fix.poss_dup.poll_unchecked() {
-            fix.write_for_event(false, |session| request.refuse_unchecked(session, now));
+            fix.write_for_event(false, |session| request.reject_unchecked(session, now));
         }
     }
 

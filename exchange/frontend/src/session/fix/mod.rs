@@ -33,7 +33,7 @@ pub(crate) struct FixSession {
     pub(super) reset_logon_seq: u64,
     /// The number of Logons rejected while this gateway did not own the session. Each rejection's Logout
     /// consumed an outbound sequence number.
-    refused_logons: u64,
+    rejected_logons: u64,
     /// The session's last event before this gateway took it over.
     last_inherited: ReportSeq,
     pub(super) recall: Option<Box<MessageRecall>>,
@@ -51,7 +51,7 @@ pub(crate) struct FixSession {
     last_forwarded: u64,
     /// Set after losing the session to another gateway: the MsgSeqNum up to which requests were rejected
     /// here, still to be recorded in the log.
-    refused_upto: Option<u64>,
+    rejected_upto: Option<u64>,
 }
 
 impl FixSession {
@@ -60,7 +60,7 @@ impl FixSession {
             max_waiting: MAX_WAITING.min(outbox.capacity() / 2),
             session: Session::new(config, outbox.into()),
             reset_logon_seq: 0,
-            refused_logons: 0,
+            rejected_logons: 0,
             last_inherited: ReportSeq(0),
             recall: None,
             orphaned_below: 0,
@@ -69,7 +69,7 @@ impl FixSession {
             last_request: 0,
             last_type: Vec::new(),
             last_forwarded: 0,
-            refused_upto: None,
+            rejected_upto: None,
         }
     }
 
@@ -77,8 +77,8 @@ impl FixSession {
     /// the session's owner has changed.
     pub(super) fn continue_numbers(&mut self, numbers: &SessionNumbers, taken_over: Option<ReportSeq>) {
         if let Some(opened) = taken_over {
-            let next_out = numbers.numbered + self.refused_logons + 1;
-            self.forget_requests();
+            let next_out = numbers.numbered + self.rejected_logons + 1;
+            self.clear_requests();
             self.session.take_over(numbers.next_client_seq.into(), next_out);
             let mark = DeliveryMark { report: numbers.told, seq: numbers.marked };
             self.session.outbox_mut().note_report(mark);
@@ -99,15 +99,15 @@ impl FixSession {
     /// Drops the request state when this gateway loses the session. The new owner asks the client to resend
     /// the unresolved requests.
     pub(super) fn release(&mut self) {
-        self.refused_upto = (self.last_request > self.last_forwarded).then_some(self.last_request);
+        self.rejected_upto = (self.last_request > self.last_forwarded).then_some(self.last_request);
         (self.last_request, self.last_forwarded) = (0, 0);
         self.poss_dup = PossDupRequests::default();
     }
 
     /// Discards the state of earlier requests, because their sequence numbers no longer apply.
-    pub(super) fn forget_requests(&mut self) {
+    pub(super) fn clear_requests(&mut self) {
         self.poss_dup = PossDupRequests::default();
-        (self.last_request, self.last_forwarded, self.refused_logons, self.refused_upto) = (0, 0, 0, None);
+        (self.last_request, self.last_forwarded, self.rejected_logons, self.rejected_upto) = (0, 0, 0, None);
     }
 
     /// Records that the most recent request was forwarded to the exchange.
@@ -120,8 +120,8 @@ impl FixSession {
         self.poss_dup.has_queued()
     }
 
-    pub(super) fn refuse_logon(&mut self, now: Nanos, ownership: &Ownership, text: &str) {
-        self.refused_logons += u64::from(!ownership.is_owned);
+    pub(super) fn reject_logon(&mut self, now: Nanos, ownership: &Ownership, text: &str) {
+        self.rejected_logons += u64::from(!ownership.is_owned);
         // If the logon command is unanswered, this gateway may be partitioned and may have lost the session,
         // so its sequence numbers cannot be trusted.
         let knows_numbers = ownership.is_owned && ownership.logon_requested_at.is_none();

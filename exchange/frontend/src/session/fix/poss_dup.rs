@@ -7,7 +7,7 @@
 //! That response is final. The query is sequenced after the logon that gave this gateway the session, and
 //! from that logon on the engine rejects the session's requests from other gateways.
 
-use crate::fix::requests::{RefusalReason, RefusedOrder};
+use crate::fix::requests::{RejectedOrder, RejectionReason};
 use fix::tags::{self, msg_type};
 use fix::{Message, Outbox, Session};
 use std::collections::btree_map::Entry;
@@ -51,7 +51,7 @@ fn own_request_id() -> ClOrdId {
 
 /// Builds a dummy status query, which the engine rejects. Its purpose is to record that a gateway has
 /// answered the client's requests up to `client_seq`, so that they are not executed if resent.
-pub(crate) fn refused_upto(session: SessionId, client_seq: u64) -> StatusRequest {
+pub(crate) fn rejected_upto(session: SessionId, client_seq: u64) -> StatusRequest {
     StatusRequest {
         session,
         client_seq: u32::try_from(client_seq).unwrap_or(u32::MAX),
@@ -78,7 +78,7 @@ fn own_answer(data: &EventData<'_>) -> Option<(ClOrdId, Option<RejectReason>)> {
 /// Whether the event answers a gateway's own status query and is never passed on to the client.
 pub(crate) fn is_never_reported(data: &EventData<'_>) -> bool {
     own_answer(data).is_some_and(|(asked, reason)| {
-        // The engine treats a `refused_upto` marker as a real query if its gateway owns the session again by
+        // The engine treats a `rejected_upto` marker as a real query if its gateway owns the session again by
         // then. Suppress that response too.
         asked.as_bytes() == OWN_REQUEST_ID
             || !matches!(reason, Some(RejectReason::UnknownOrder | RejectReason::IdUnchecked))
@@ -174,34 +174,34 @@ impl PossDupRequest {
 
     /// Builds the rejection for a new order that the engine does not know. Returns `None` for other request
     /// types.
-    pub(crate) fn refused_order(&self) -> Option<RefusedOrder> {
-        (&*self.msg_type == msg_type::NEW_ORDER_SINGLE.as_bytes()).then(|| RefusedOrder {
+    pub(crate) fn rejected_order(&self) -> Option<RejectedOrder> {
+        (&*self.msg_type == msg_type::NEW_ORDER_SINGLE.as_bytes()).then(|| RejectedOrder {
             cl_ord_id: self.cl_ord_id,
             symbol: self.symbol.clone(),
             side: if self.side == Side::Sell { '2' } else { '1' },
             qty: self.qty.clone(),
-            reason: RefusalReason::Invalid(RejectReason::TooLate),
+            reason: RejectionReason::Invalid(RejectReason::TooLate),
             text: NOT_DONE.to_owned(),
         })
     }
 
     /// Rejects a cancel or replace that was not executed, or any request whose outcome is in doubt. Uses a
     /// BusinessMessageReject (j), which implies nothing about the order's status.
-    pub(crate) fn refuse(&self, fix: &mut Session<impl Outbox>, now: Nanos, retention: IdRetention) {
+    pub(crate) fn reject(&self, fix: &mut Session<impl Outbox>, now: Nanos, retention: IdRetention) {
         let (reason, text) = match (&*self.msg_type, retention) {
             (b"q", _) => (0, UNKNOWN_OUTCOME),
             (_, IdRetention::Kept) => (4, NOT_DONE),
             _ => (0, NOT_DONE_TODAY),
         };
-        self.reject(fix, now, reason, text);
+        self.business_reject(fix, now, reason, text);
     }
 
     /// Tells the client that the outcome is not known.
-    pub(crate) fn refuse_unchecked(&self, fix: &mut Session<impl Outbox>, now: Nanos) {
-        self.reject(fix, now, 0, UNCHECKED);
+    pub(crate) fn reject_unchecked(&self, fix: &mut Session<impl Outbox>, now: Nanos) {
+        self.business_reject(fix, now, 0, UNCHECKED);
     }
 
-    fn reject(&self, fix: &mut Session<impl Outbox>, now: Nanos, reason: u64, text: &str) {
+    fn business_reject(&self, fix: &mut Session<impl Outbox>, now: Nanos, reason: u64, text: &str) {
         fix.send(now, msg_type::BUSINESS_MESSAGE_REJECT, |f| {
             f.u64(tags::REF_SEQ_NUM, self.client_seq.into());
             f.bytes(tags::REF_MSG_TYPE, &self.msg_type);

@@ -11,7 +11,7 @@
 //! the field at the same position in the previous message. The list is also compressed, because every node
 //! processes it and every logger stores it.
 
-use super::poss_dup::refused_upto;
+use super::poss_dup::rejected_upto;
 use super::report_numbers::ReportNumbers;
 use crate::session::client::ClientSession;
 use crate::session::delivery::DeliveryMark;
@@ -36,7 +36,7 @@ const MAX_WAITING_RECORDS: usize = 2_048;
 const RECORD_DELAY: Nanos = Nanos::from_millis(100);
 
 /// Text (58) for a client that is logged out for exceeding `MAX_WAITING_RECORDS`.
-const TOO_MANY_REFUSALS: &str =
+const TOO_MANY_REJECTIONS: &str =
     "too many requests were rejected while the exchange could take none: log on at another gateway, or later";
 
 #[derive(FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
@@ -271,7 +271,7 @@ impl ClientSessions {
             if self.commands.admission.in_flight() * 4 >= self.commands.admission.limit() {
                 outbox.due = if now < due { due } else { now.saturating_add(RECORD_DELAY) };
                 if outbox.records.len() > MAX_WAITING_RECORDS {
-                    self.begin_logout(now, index, TOO_MANY_REFUSALS);
+                    self.begin_logout(now, index, TOO_MANY_REJECTIONS);
                 }
                 return;
             }
@@ -295,7 +295,7 @@ impl ClientSessions {
         if !record.is_empty() {
             attach(&record, &mut self.commands.attached);
         }
-        self.commands.send(now, &refused_upto(core.id, received), out);
+        self.commands.send(now, &rejected_upto(core.id, received), out);
     }
 }
 

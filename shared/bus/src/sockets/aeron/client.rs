@@ -220,7 +220,7 @@ impl Client {
         // Avoid low session ids, which the driver reserves.
         let channel = &format!("{channel}{endpoint}|session-id={}", rand::random_range(1 << 16..i32::MAX));
         let id = lock(&self.conductor).add_publication(channel_name(channel)?, STREAM);
-        let id = id.map_err(|error| refused(channel, &error))?;
+        let id = id.map_err(|error| rejected(channel, &error))?;
         self.wait_for_answer(channel, |conductor| conductor.find_publication(id)).map(Publication)
     }
 
@@ -229,7 +229,7 @@ impl Client {
         let (on_new, on_gone) =
             (self.context.available_image_handler(), self.context.unavailable_image_handler());
         let id = lock(&self.conductor).add_subscription(channel_name(channel)?, STREAM, on_new, on_gone);
-        let id = id.map_err(|error| refused(channel, &error))?;
+        let id = id.map_err(|error| rejected(channel, &error))?;
         self.wait_for_answer(channel, |conductor| conductor.find_subscription(id))
     }
 
@@ -251,7 +251,7 @@ impl Client {
                 Err(AeronError::SubscriptionNotReady(_) | AeronError::PublicationNotReady(_)) => {
                     std::thread::park_timeout(CHECK_INTERVAL);
                 }
-                Err(error) => return Err(refused(channel, &error)),
+                Err(error) => return Err(rejected(channel, &error)),
             }
         }
     }
@@ -268,7 +268,7 @@ fn channel_name(channel: &str) -> Result<CString, String> {
     CString::new(channel).map_err(|_| format!("{channel:?} has a zero byte in it"))
 }
 
-fn refused(channel: &str, error: &AeronError) -> String {
+fn rejected(channel: &str, error: &AeronError) -> String {
     format!("the media driver refuses {channel}: {error}")
 }
 
@@ -291,7 +291,7 @@ impl Publication {
             let name = channel_name(&channel)?;
             let asked =
                 if is_new { publication.add_destination(name) } else { publication.remove_destination(name) };
-            asked.map_err(|error| refused(&channel, &error))?;
+            asked.map_err(|error| rejected(&channel, &error))?;
         }
         Ok(())
     }

@@ -88,7 +88,7 @@ struct SeenState {
     changes: u64,
     /// The tokens of peers whose segments are unusable. They are skipped, so each problem is logged only
     /// once.
-    refused: BTreeSet<u64>,
+    rejected: BTreeSet<u64>,
 }
 
 impl Peers {
@@ -109,7 +109,7 @@ impl Peers {
         for entry in fs::read_dir(&link.directory).into_iter().flatten().flatten() {
             let Some(token) = token_of(&entry.file_name()) else { continue };
             let is_known = token == link.token || now.iter().any(|peer| peer.token == token);
-            if is_known || state.refused.contains(&token) || now.len() == MAX_PEERS {
+            if is_known || state.rejected.contains(&token) || now.len() == MAX_PEERS {
                 continue;
             }
             match Peer::open(&link.directory, token) {
@@ -118,7 +118,7 @@ impl Peers {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => {
                     tracing::warn!(file = ?entry.path(), %error, "datagrams of another process come through the network: its shared memory cannot be read");
-                    state.refused.insert(token);
+                    state.rejected.insert(token);
                 }
             }
         }
@@ -150,7 +150,7 @@ fn has_ended(link: &HostLink, peer: &Peer, state: &mut SeenState) -> bool {
             process = format!("{:016x}", peer.token),
             "another process has written invalid datagrams into its shared memory: it is reached through the network from now on"
         );
-        state.refused.insert(peer.token);
+        state.rejected.insert(peer.token);
         return true;
     }
     let has_ended = is_abandoned(&peer.file);

@@ -2,7 +2,7 @@
 //! and must behave identically.
 
 use super::*;
-use crate::fix::requests::{Refusal, read};
+use crate::fix::requests::{Rejection, read};
 use fix::{Config, MemoryOutbox, Output, Session, Version};
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
@@ -22,7 +22,7 @@ type Fields = Vec<(String, String)>;
 /// What a session has done with one output.
 #[derive(Debug, PartialEq)]
 enum Step {
-    Request(Box<Result<Request, Refusal>>, Vec<u8>),
+    Request(Box<Result<Request, Rejection>>, Vec<u8>),
     Transmit(String),
     Other,
 }
@@ -80,7 +80,7 @@ impl Gateway {
         loop {
             let plain = self.plain.as_mut().and_then(|count| {
                 let read = |order: &PlainOrder<'_>| {
-                    read_plain(order, SESSION, SELF_TRADE, &self.instruments, &accounts, &mut attached)
+                    read_fast_path(order, SESSION, SELF_TRADE, &self.instruments, &accounts, &mut attached)
                 };
                 self.fix.poll_plain_order(read).inspect(|_| *count += 1)
             });

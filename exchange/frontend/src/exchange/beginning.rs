@@ -177,7 +177,7 @@ mod tests {
         }
     }
 
-    /// Executes a command that defines or changes reference data, or is refused.
+    /// Executes a command that defines or changes reference data, or is rejected.
     fn define(exchange: &mut TestExchange, (what, a, b, c): (u8, u8, u8, u8)) {
         let operator = (NodeId(1), 0, 0);
         let (few, participant) = (u32::from(a % 8), ParticipantId(u32::from(b % 5)));

@@ -24,7 +24,7 @@ impl PasswordThread {
     /// Reads the credentials, and starts the thread. It calls `wake` after each check.
     ///
     /// # Errors
-    /// The file is refused, or the system cannot start a thread.
+    /// The file is rejected, or the system cannot start a thread.
     pub fn open(file: &Path, started: &Started, wake: impl Fn() + Send + 'static) -> anyhow::Result<Self> {
         let sessions: Vec<_> =
             started.description.sessions.iter().map(|session| session.comp_id.clone()).collect();
@@ -109,7 +109,7 @@ impl WatchedCredentials {
     /// Reads the file for the first time.
     ///
     /// # Errors
-    /// The file is refused.
+    /// The file is rejected.
     fn open(path: PathBuf, sessions: Vec<String>) -> Result<Self, CredentialsError> {
         let changes = WatchedFiles::new(vec![path.clone()]);
         let credentials = CredentialStore::read(&path, &sessions)?;

@@ -1,4 +1,4 @@
-//! The credentials file: which CompID may log on with which password. It is accepted or refused as a whole.
+//! The credentials file: which CompID may log on with which password. It is accepted or rejected as a whole.
 //!
 //! ```toml
 //! CLIENT1 = "$argon2id$v=19$m=19456,t=2,p=1$…"    # as `lockstep credential CLIENT1` prints it

@@ -2,7 +2,7 @@
 //!
 //! The older connection may be half open: its client is gone, and TCP has not noticed. So a TestRequest is
 //! sent over it. Without an answer in time, the new connection replaces it. With an answer, two clients use
-//! one session, and the new one is refused.
+//! one session, and the new one is rejected.
 
 use crate::logon::pending::IdentifiedConnection;
 use crate::session::ConnectionId;

@@ -59,7 +59,7 @@ pub struct PendingLogons {
     queue: VecDeque<ConnectionId>,
     /// Checks that were submitted. A wrong password counts even if its connection is gone.
     submitted: BTreeMap<ConnectionId, SubmittedCheck>,
-    /// Refused connections that are still to be closed.
+    /// Rejected connections that are still to be closed.
     rejected: Vec<ConnectionId>,
     throttle: LoginThrottle,
     log: RefusalLog,

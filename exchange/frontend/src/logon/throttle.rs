@@ -55,7 +55,7 @@ impl LoginThrottle {
         }
     }
 
-    /// How long passwords of this CompID from this address are refused; `None` if they may be checked.
+    /// How long passwords of this CompID from this address are rejected; `None` if they may be checked.
     #[must_use]
     pub fn remaining_wait(&self, now: Nanos, from: IpAddr, comp_id: &[u8]) -> Option<Nanos> {
         let ThrottleSettings { max_failures, retry_interval } = self.settings;
@@ -134,7 +134,7 @@ mod tests {
         Ipv4Addr::new(10, 0, 0, n).into()
     }
 
-    /// Tries passwords until they are refused; returns how many were checked.
+    /// Tries passwords until they are rejected; returns how many were checked.
     fn guess(
         throttle: &mut LoginThrottle,
         now: Nanos,

@@ -14,8 +14,8 @@ pub(super) const fn side(side: Side) -> char {
     }
 }
 
-/// Side (54) of a refused order. The client's value is mapped to one that every client's dictionary has: buy,
-/// sell or undisclosed.
+/// Side (54) of a rejected order. The client's value is mapped to one that every client's dictionary has:
+/// buy, sell or undisclosed.
 pub(super) const fn rejected_side(sent: char) -> char {
     match sent {
         // 3 is buy minus.
@@ -214,7 +214,7 @@ pub(super) const fn mass_scope(scope: MassScope) -> char {
     }
 }
 
-/// Text (58) of the refusal of a new order while the exchange is overloaded.
+/// Text (58) of the rejection of a new order while the exchange is overloaded.
 pub(crate) const fn overload_text(overload: Overload) -> &'static str {
     match overload {
         Overload::Leaderless => {
@@ -235,7 +235,7 @@ pub(crate) const fn overload_text(overload: Overload) -> &'static str {
     }
 }
 
-/// Text (58) of a refused order with CashOrderQty (152).
+/// Text (58) of a rejected order with CashOrderQty (152).
 pub(super) fn amount_reject_text(reason: RejectReason) -> &'static str {
     match reason {
         RejectReason::ZeroQuantity => {

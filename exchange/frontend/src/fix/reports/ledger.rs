@@ -274,7 +274,7 @@ const fn request_type(kind: ActionKind) -> &'static str {
     }
 }
 
-/// Text (58) of a refusal with LedgerRejDetail (5034).
+/// Text (58) of a rejection with LedgerRejDetail (5034).
 const fn detail_text(detail: RefusalDetail) -> Option<&'static str> {
     Some(match detail {
         RefusalDetail::LinkedFailed => "another operation of the chain was rejected: see its report",
@@ -299,7 +299,7 @@ const fn detail_text(detail: RefusalDetail) -> Option<&'static str> {
     })
 }
 
-/// Text (58) of a refusal by the ledger.
+/// Text (58) of a rejection by the ledger.
 const fn reject_text(reason: RejectReason) -> &'static str {
     match reason {
         RejectReason::UnknownAccount => "there is no such account: open it first",

@@ -12,7 +12,7 @@ use wire::command::{NewOrder, ReplaceOrder};
 use wire::event::ResponseTo;
 use wire::{Attachments, Nanos, OrderId};
 
-/// Reports a refused order. The ExecID (17) shows that the report is the gateway's own.
+/// Reports a rejected order. The ExecID (17) shows that the report is the gateway's own.
 pub(crate) fn reject_order<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,
@@ -36,13 +36,13 @@ pub(crate) fn reject_order<O: Outbox>(
     });
 }
 
-/// Symbol (55) and Side (54) of a refused order.
+/// Symbol (55) and Side (54) of a rejected order.
 pub(super) fn write_instrument(f: &mut Fields<'_>, rejected: &RejectedOrder, attached: Attachments<'_>) {
     f.bytes(tags::SYMBOL, &rejected.symbol);
     f.char(tags::SIDE, short_sale(attached).unwrap_or(codes::rejected_side(rejected.side)));
 }
 
-/// The quantities of a refused order.
+/// The quantities of a rejected order.
 pub(super) fn write_quantities(f: &mut Fields<'_>, rejected: &RejectedOrder) {
     f.bytes(tags::ORDER_QTY, &rejected.qty);
     f.u64(tags::LEAVES_QTY, 0);
@@ -50,7 +50,7 @@ pub(super) fn write_quantities(f: &mut Fields<'_>, rejected: &RejectedOrder) {
     f.u64(tags::AVG_PX, 0);
 }
 
-/// Answers a refused cancel or replace.
+/// Answers a rejected cancel or replace.
 pub(crate) fn reject_cancel<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,
@@ -71,7 +71,7 @@ pub(crate) fn reject_cancel<O: Outbox>(
     });
 }
 
-/// Answers a refused mass cancel.
+/// Answers a rejected mass cancel.
 pub(crate) fn reject_mass_cancel<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,
@@ -148,7 +148,7 @@ pub(crate) fn rejected_order(
     }
 }
 
-/// The refusal of a replace that cannot be accepted now.
+/// The rejection of a replace that cannot be accepted now.
 pub(crate) fn rejected_replace(replace: &ReplaceOrder, text: &str) -> RejectedCancel {
     RejectedCancel {
         cl_ord_id: replace.cl_ord_id,

@@ -47,8 +47,8 @@ fn invalid<T>(reason: u64, text: String) -> Result<Result<T, InvalidSelection>, 
 }
 
 /// Reads which orders are selected: `type_tag` holds 1 for one security, 7 for all orders or those of an
-/// account. A field that would narrow the selection further is refused: to ignore it would select more orders
-/// than the client means.
+/// account. A field that would narrow the selection further is rejected: to ignore it would select more
+/// orders than the client means.
 fn read_selection(
     message: &Message<'_>,
     type_tag: u32,

@@ -178,13 +178,13 @@ pub(crate) enum Rejection {
     Field(FieldError),
     /// An id or echoed field is too long or invalid: session Reject (3), with a text that explains the limit.
     Id(FieldError, String),
-    /// The order is refused: ExecutionReport (8) with ExecType (150) 8.
+    /// The order is rejected: ExecutionReport (8) with ExecType (150) 8.
     Order(RejectedOrder),
-    /// The cancel or replace is refused: OrderCancelReject (9).
+    /// The cancel or replace is rejected: OrderCancelReject (9).
     Cancel(RejectedCancel),
-    /// The mass cancel is refused: OrderMassCancelReport (r) with 531=0.
+    /// The mass cancel is rejected: OrderMassCancelReport (r) with 531=0.
     MassCancel(RejectedMassCancel),
-    /// The query is refused: BusinessMessageReject (j).
+    /// The query is rejected: BusinessMessageReject (j).
     Query(RejectedQuery),
 }
 
@@ -462,7 +462,7 @@ fn replace(
     Ok(ReplaceOrder { session, client_seq, terms, cl_ord_id, orig_cl_ord_id })
 }
 
-/// Why a well-formed request is refused.
+/// Why a well-formed request is rejected.
 type OrderProblem = (RejectReason, String);
 
 fn read_instrument<'i>(

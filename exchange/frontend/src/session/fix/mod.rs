@@ -46,7 +46,7 @@ pub(crate) struct FixSession {
     /// MsgSeqNum (34) and MsgType (35) of the last request.
     last_request: u64,
     last_type: Vec<u8>,
-    /// MsgSeqNum (34) of the last request that was sent to the exchange. The requests after it were refused
+    /// MsgSeqNum (34) of the last request that was sent to the exchange. The requests after it were rejected
     /// here.
     last_forwarded: u64,
     /// Set after losing the session to another gateway: the MsgSeqNum up to which requests were rejected

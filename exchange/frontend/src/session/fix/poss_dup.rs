@@ -29,8 +29,8 @@ const MAX_STAMP_ERROR: Nanos = Nanos::SECOND;
 /// "outcome unknown".
 const MAX_QUEUED: usize = 4_096;
 
-/// Text (58) for a request that the engine does not know. The engine keeps no ids of refused requests, so the
-/// client may have received the refusal before.
+/// Text (58) for a request that the engine does not know. The engine keeps no ids of rejected requests, so
+/// the client may have received the rejection before.
 const NOT_DONE: &str = "it was rejected, or never reached the exchange because its gateway failed: nothing was done; resend it if it is still wanted";
 
 /// Text (58) for a request that the engine does not know, and that may have been executed just before the

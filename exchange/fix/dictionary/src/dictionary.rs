@@ -7,14 +7,14 @@
 use crate::error::{FieldError, RejectReason};
 use crate::message::Message;
 use crate::{decimal, tags, timestamp};
-use plain::FastPathFields;
+use fast_path::FastPathFields;
 
+mod fast_path;
 mod fix42;
 mod fix44;
 mod format;
 mod ledger;
 mod market_data;
-mod plain;
 mod quotes;
 
 pub use fix42::FIX42;

@@ -9,7 +9,7 @@ mod dialect;
 mod ledger;
 mod quotes;
 mod reference_data;
-mod refusals;
+mod rejections;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -36,7 +36,7 @@ use wire::{
 pub(crate) use codes::overload_text;
 use dialect::{Dialect, ReportKind};
 pub(crate) use reference_data::{answer, max_answers, report_phase};
-pub(crate) use refusals::{
+pub(crate) use rejections::{
     GatewayReportId, reject_cancel, reject_mass_cancel, reject_order, reject_query, rejected_order,
     rejected_replace,
 };
@@ -408,7 +408,7 @@ impl Report<'_> {
         self.dialect.write_kind(f, ReportKind::Rejected, codes::status(status));
         account(f, order.account);
         match &by_gateway {
-            Some(by_gateway) => refusals::write_instrument(f, by_gateway, self.attached),
+            Some(by_gateway) => rejections::write_instrument(f, by_gateway, self.attached),
             None => {
                 self.symbol(f, terms.instrument);
                 f.char(tags::SIDE, self.side(terms.side));
@@ -417,7 +417,7 @@ impl Report<'_> {
         if let Some(state) = state {
             self.state(f, state, self.decimals(terms.instrument));
         } else if let Some(by_gateway) = &by_gateway {
-            refusals::write_quantities(f, by_gateway);
+            rejections::write_quantities(f, by_gateway);
         }
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
         explain(f);

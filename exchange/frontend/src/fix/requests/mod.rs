@@ -6,10 +6,10 @@
 //! of any existing order with that id, which only the engine knows.
 
 mod attachments;
+mod fast_path;
 mod ledger;
 mod mass;
 mod order;
-mod plain;
 mod quotes;
 mod reference_data;
 
@@ -30,9 +30,9 @@ use wire::{
 use zerocopy::TryFromBytes;
 
 pub(crate) use attachments::{MAX_REPEATED_BYTES, repeated_fields_of};
+pub(crate) use fast_path::{likely_ids, read_fast_path};
 pub(crate) use ledger::{BatchRequest, LedgerRequest};
 pub(crate) use mass::{MAX_CANCEL_AFTER_MS, RejectedMassCancel, RejectedQuery};
-pub(crate) use plain::{likely_ids, read_fast_path};
 pub(crate) use quotes::QuoteRequest;
 pub(crate) use reference_data::{
     DefinitionsRequest, InstrumentFilter, ReferenceDataRequest, SubscriptionType, Topic,

@@ -1,6 +1,6 @@
 //! Batches cancels that are interleaved with rejected orders.
 //!
-//! The [record of the rejections](super::refusal_log) must precede any later command of the session. Writing
+//! The [record of the rejections](super::rejection_log) must precede any later command of the session. Writing
 //! one record per cancel would cost more than rejecting the orders saves, so cancels that arrive together are
 //! deferred and sent after a single record.
 //!

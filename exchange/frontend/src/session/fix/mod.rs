@@ -6,7 +6,7 @@ mod deferred;
 mod inbound;
 mod poss_dup;
 mod recall;
-mod refusal_log;
+mod rejection_log;
 mod report_numbers;
 
 use crate::fix::reports::{self, ReportContext};
@@ -16,7 +16,7 @@ use fix::tags::{self, msg_type};
 use fix::{Config, MemoryOutbox, Session};
 use poss_dup::PossDupRequests;
 use recall::MessageRecall;
-use refusal_log::RecordingOutbox;
+use rejection_log::RecordingOutbox;
 use std::fmt;
 use wire::event::SessionNumbers;
 use wire::{AttachmentKind, Event, FrameError, Nanos, ReportSeq};

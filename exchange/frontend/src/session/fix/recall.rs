@@ -1,6 +1,6 @@
 //! Serves a ResendRequest for messages that are not in the outbox, because another gateway sent them or they
 //! were evicted. This is called a *recall*. Reports are rebuilt from the events in the log, and a gateway's
-//! own rejections come from [its records](super::refusal_log).
+//! own rejections come from [its records](super::rejection_log).
 //!
 //! The log does not store the MsgSeqNum of each report. Counting back from a report whose number is known, a
 //! recall gives every report the highest number that it could have had. The client may therefore receive
@@ -12,7 +12,7 @@
 //! recall that fits into one chunk needs a single fetch.
 
 use super::poss_dup::is_never_reported;
-use super::refusal_log::{self, RecordedAnswer};
+use super::rejection_log::{self, RecordedAnswer};
 use super::{FixSession, is_for_fix};
 use crate::fix::reports::{self, ReportContext};
 use crate::session::core::SessionCore;
@@ -115,7 +115,7 @@ impl MessageRecall {
                 EventData::StatusRejected(rejected) if rejected.reason == RejectReason::NotLoggedOn => {}
                 _ if self.has_all_answers => {}
                 _ => {
-                    let answers = refusal_log::recorded(event.attachments());
+                    let answers = rejection_log::recorded(event.attachments());
                     for answer in answers.filter(|answer| unassigned.contains(&answer.seq)) {
                         self.answers.entry(answer.seq).or_insert(answer);
                     }

@@ -1,5 +1,5 @@
 //! Encodes the rejections that the gateway issues itself, without involving the engine. They cannot be
-//! rebuilt from an event, so `session::fix::refusal_log` records them for resends.
+//! rebuilt from an event, so `session::fix::rejection_log` records them for resends.
 
 use super::{Dialect, ReportKind, codes, order_id, short_sale, write_route};
 use crate::exchange::reference_data::Instruments;

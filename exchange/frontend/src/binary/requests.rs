@@ -417,7 +417,8 @@ pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
     }
 }
 
-/// Decodes the request within a `DatedRequest`. It cannot be another `DatedRequest`, which bounds the nesting.
+/// Decodes the request within a `DatedRequest`. It cannot be another `DatedRequest`, which bounds the
+/// nesting.
 fn enclosed_request(dated: &DatedRequest) -> Result<ClientMessage, Invalid> {
     use ClientMessage::{CancelOrder, DetailedOrder, DetailedReplace, MassCancel, NewOrder, ReplaceOrder};
     let bytes = &*dated.encoded_request;

@@ -1,8 +1,8 @@
 //! Batches cancels that are interleaved with rejected orders.
 //!
-//! The [record of the rejections](super::rejection_log) must precede any later command of the session. Writing
-//! one record per cancel would cost more than rejecting the orders saves, so cancels that arrive together are
-//! deferred and sent after a single record.
+//! The [record of the rejections](super::rejection_log) must precede any later command of the session.
+//! Writing one record per cancel would cost more than rejecting the orders saves, so cancels that arrive
+//! together are deferred and sent after a single record.
 //!
 //! Deferred cancels are sent before the session's next other command or output, and before any other session
 //! is processed.

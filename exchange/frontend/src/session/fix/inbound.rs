@@ -194,7 +194,8 @@ impl ClientSessions {
                 }
                 fix::Output::PeerRejected(message) => {
                     let text = message.get(tags::TEXT).unwrap_or_default().escape_ascii();
-                    // The client's application has not seen that message, so operators need its number to reconcile.
+                    // The client's application has not seen that message, so operators need its number to
+                    // reconcile.
                     let seq = message.u64(tags::REF_SEQ_NUM).ok();
                     tracing::warn!(client = core.comp_id, seq, %text, "the client rejected a message of ours");
                 }

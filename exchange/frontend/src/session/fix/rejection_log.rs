@@ -147,7 +147,8 @@ impl Outbox for RecordingOutbox {
     #[inline]
     fn put(&mut self, seq: u64, sent: Sent<'_>, body: &[u8]) {
         self.messages.put(seq, sent, body);
-        // Record only rejections and notices of lost reports. A client can simply request reference data again.
+        // Record only rejections and notices of lost reports. A client can simply request reference data
+        // again.
         if let (false, &[msg_type @ (b'3' | b'j' | b'8' | b'9' | b'r' | b'B')]) =
             (self.is_paused, sent.msg_type)
         {

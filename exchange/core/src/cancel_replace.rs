@@ -536,7 +536,7 @@ impl Exchange {
         let echo = self.request_attachments(orig_cl_ord_id, order, context);
         match text {
             Some(extension) => {
-                self.report_order(context, Addressee { session, echo }, &Extended { body, extension })
+                self.report_order(context, Addressee { session, echo }, &Extended { body, extension });
             }
             None => self.report_order(context, Addressee { session, echo }, &body),
         }

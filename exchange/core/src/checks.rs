@@ -3,14 +3,69 @@
 
 use crate::accounts::Holding;
 use crate::instruments::Instrument;
+use crate::settlement::notional_value;
 use std::hint::select_unpredictable;
-use wire::command::{OrderType, Phase, PostOnly, RiskLimits, Side, Terms, TimeInForce};
+use wire::command::{InstrumentTerms, OrderType, Phase, PostOnly, RiskLimits, Side, Terms, TimeInForce};
 use wire::event::RejectReason;
+use wire::market::MarketTerms;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{Money, Nanos, Price, Qty};
 
 use OrderType::{Limit, Market, Stop, StopLimit};
 use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
+
+/// What a follower knows about an instrument. With it, the follower can run the engine's own checks on an
+/// order without sending the order.
+#[derive(Clone, Copy, Debug)]
+pub struct InstrumentChecks {
+    instrument: Instrument,
+    market: MarketTerms,
+}
+
+impl InstrumentChecks {
+    /// Takes the current terms and reference price, as the engine's events report them. `scale` is the factor
+    /// that converts price × quantity into the currency's smallest unit.
+    #[must_use]
+    pub fn new(terms: &InstrumentTerms, market: &MarketTerms, reference: Price, scale: u64) -> Self {
+        // The checks read neither the ladders, the price history nor the base asset's decimals.
+        let mut instrument = Instrument { reference, ..Instrument::new(terms, scale, 0, crate::RULES) };
+        instrument.set_market_terms(market, 0);
+        Self { instrument, market: *market }
+    }
+
+    /// Runs those checks on a new order that depend only on its instrument and on the time.
+    ///
+    /// # Errors
+    /// Returns the reason with which the engine would reject the order.
+    pub fn check_new_order(&self, terms: &Terms, now: Nanos) -> Result<(), RejectReason> {
+        let terms = &normalize(terms);
+        check_against_instrument(&self.instrument, terms, now, || {
+            check_further_terms(&self.instrument, &self.market, terms, None)
+        })
+    }
+}
+
+/// Checks a new order's normalized terms against its instrument. `check_further` must run
+/// [`check_further_terms`]. It is a callback so that most orders avoid looking up the tick table.
+#[inline(always)]
+pub(crate) fn check_against_instrument(
+    instrument: &Instrument,
+    terms: &Terms,
+    now: Nanos,
+    check_further: impl FnOnce() -> Result<(), RejectReason>,
+) -> Result<(), RejectReason> {
+    if !is_supported_combination(terms) {
+        return Err(RejectReason::UnsupportedOrder);
+    }
+    check_numbers(instrument, terms, now)?;
+    if instrument.market.has_further_checks {
+        check_further()?;
+    }
+    if !phase_accepts(instrument.market.phase, terms) {
+        return Err(RejectReason::NotInThisPhase);
+    }
+    check_bands(instrument, terms)
+}
 
 /// Zeroes the fields that the order type and time in force do not use.
 pub(crate) fn normalize(requested: &Terms) -> Terms {
@@ -114,6 +169,34 @@ pub(crate) fn check_numbers(instrument: &Instrument, terms: &Terms, now: Nanos) 
         return Err(RejectReason::ExpiryRefused);
     }
     Ok(())
+}
+
+/// Checks an order's prices against the tick table, and its value against the minimum. For a replace,
+/// `before` holds the old terms: an unchanged price passes, as does a value that is not lowered.
+#[inline(always)]
+pub(crate) fn check_further_terms(
+    instrument: &Instrument,
+    table: &MarketTerms,
+    terms: &Terms,
+    before: Option<&Terms>,
+) -> Result<(), RejectReason> {
+    let fits = |price: Price, before| Some(price) == before || price.0 % table.tick_at(price).0 == 0;
+    if !fits(terms.price, before.map(|before| before.price)) {
+        return Err(RejectReason::OffTick);
+    }
+    if !fits(terms.stop_price, before.map(|before| before.stop_price)) {
+        return Err(RejectReason::StopPriceRefused);
+    }
+    // Value an order without a limit or stop price at the reference price. If there is none, the value is
+    // unknown and the order passes.
+    let value = |terms: &Terms| {
+        let price = [terms.price, terms.stop_price, instrument.reference]
+            .into_iter()
+            .find(|price| *price != Price(0));
+        price.map_or(i128::MAX, |price| notional_value(&instrument.market, price, terms.qty))
+    };
+    let least = before.map_or(i128::MAX, value).min(table.minimum_value.0);
+    if value(terms) < least { Err(RejectReason::OrderValueLimit) } else { Ok(()) }
 }
 
 /// Whether a new order is accepted in this phase.

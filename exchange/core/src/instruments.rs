@@ -170,6 +170,48 @@ impl MatchingTerms {
 }
 
 impl Instrument {
+    /// Builds an instrument from validated terms. `ladders` is the id of its first ladder.
+    pub(crate) fn new(terms: &InstrumentTerms, scale: u64, ladders: u32, rules: Rules) -> Self {
+        let (tick, lot, lead) = (terms.tick, terms.lot, terms.lead);
+        let market = MatchingTerms {
+            id: terms.instrument,
+            ladders,
+            tick: Tick::new(tick),
+            lot: lot.0,
+            scale,
+            fees: MarketTerms::of(terms).fees(0),
+            base: CurrencyId(0),
+            base_digits: 0,
+            has_further_checks: false,
+            has_fee_tiers: false,
+            lead: lead.participant,
+            currency: terms.currency,
+            lead_share: lead.share,
+            algorithm: terms.algorithm,
+            checks: terms.checks,
+            phase: terms.phase,
+            has_corridor: false,
+        };
+        let reference = { terms.bands }.reference;
+        Self { terms: *terms, last: Price(0), reference, market, prices: PriceState::new(reference, rules) }
+    }
+
+    /// Copies the price grid, lot, fees and base asset into the terms that matching reads.
+    pub(crate) fn set_market_terms(&mut self, terms: &MarketTerms, base_digits: u8) {
+        terms.apply_to(&mut self.terms);
+        self.market = MatchingTerms {
+            tick: Tick::new(terms.grid),
+            lot: terms.lot.0,
+            fees: terms.fees(0),
+            base: terms.base,
+            base_digits,
+            has_further_checks: terms.ticks().iter().any(|band| { band.tick } != terms.grid)
+                || terms.minimum_value != wire::Money(0),
+            has_fee_tiers: terms.fee_tiers().len() > 1,
+            ..self.market
+        };
+    }
+
     /// The protection price: the worst price at which an order without a limit may trade. The collar is
     /// measured from `base`, and does not apply if `base` is 0.
     pub(crate) fn protection(&self, side: Side, base: Price) -> Price {
@@ -273,18 +315,7 @@ impl Instruments {
     /// off their ladders, because ladder keys depend on the grid.
     pub(crate) fn set_market_terms(&mut self, id: InstrumentId, terms: &MarketTerms, base_digits: u8) {
         let instrument = self.existing(id);
-        terms.apply_to(&mut instrument.terms);
-        instrument.market = MatchingTerms {
-            tick: Tick::new(terms.grid),
-            lot: terms.lot.0,
-            fees: terms.fees(0),
-            base: terms.base,
-            base_digits,
-            has_further_checks: terms.ticks().iter().any(|band| { band.tick } != terms.grid)
-                || terms.minimum_value != wire::Money(0),
-            has_fee_tiers: terms.fee_tiers().len() > 1,
-            ..instrument.market
-        };
+        instrument.set_market_terms(terms, base_digits);
         if *terms == MarketTerms::of(&instrument.terms) {
             self.markets.remove(&id);
         } else {
@@ -322,33 +353,7 @@ impl Instruments {
             return None;
         }
         self.by_symbol.insert(symbol, id);
-        let market = MatchingTerms {
-            id,
-            ladders: ladders(),
-            tick: Tick::new(tick),
-            lot: lot.0,
-            scale,
-            fees: MarketTerms::of(terms).fees(0),
-            base: CurrencyId(0),
-            base_digits: 0,
-            has_further_checks: false,
-            has_fee_tiers: false,
-            lead: lead.participant,
-            currency: terms.currency,
-            lead_share: lead.share,
-            algorithm: terms.algorithm,
-            checks: terms.checks,
-            phase: terms.phase,
-            has_corridor: false,
-        };
-        let reference = { terms.bands }.reference;
-        *slot = Some(Instrument {
-            terms: *terms,
-            last: Price(0),
-            reference,
-            market,
-            prices: PriceState::new(reference, rules),
-        });
+        *slot = Some(Instrument::new(terms, scale, ladders(), rules));
         self.slots.mark_used(id.0);
         self.get(id)
     }

@@ -142,6 +142,7 @@ mod view;
 pub use accounts::{Cash, Holding};
 pub use app::{LOOKAHEAD, to_announce};
 pub use audit::Violation;
+pub use checks::InstrumentChecks;
 pub use disconnects::CancelOnDisconnectState;
 pub use exchange::{Exchange, RULES};
 pub use instruments::Instrument;

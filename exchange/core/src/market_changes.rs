@@ -4,17 +4,17 @@
 //! Open orders keep their prices, quantities, time priority and fees. Ladder keys are therefore in units of
 //! the *grid*, a price step that divides both the new ticks and the prices of all open orders.
 
+use crate::checks;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::mass_cancel::OrderScope;
 use crate::phases::refuse_extra;
-use crate::settlement::notional_value;
 use book::Slot;
 use wire::command::{Phase, Terms};
 use wire::event::{CancelReason, RejectReason, VerificationChanged};
 use wire::extra::{SetFeeTier, SetMarket};
 use wire::market::{FeeTier, Fees, MAX_FEE_TIERS, MarketTerms, common_step};
-use wire::{AttachmentBuffer, ExtraCommandKind, InstrumentId, ParticipantId, Price};
+use wire::{AttachmentBuffer, ExtraCommandKind, InstrumentId, ParticipantId};
 
 impl Exchange {
     pub(crate) fn set_market(&mut self, command: &SetMarket, context: &mut CommandContext<'_>) {
@@ -109,8 +109,7 @@ impl Exchange {
         self.instruments.markets[&id].fees(tier)
     }
 
-    /// Checks an order's prices against the tick table, and its value against the minimum. For a replace,
-    /// `before` holds the old terms: an unchanged price passes, as does a value that is not lowered.
+    /// Looks up the order's instrument and runs [`checks::check_further_terms`], which few instruments need.
     #[inline(never)]
     pub(crate) fn check_further_terms(
         &self,
@@ -118,23 +117,7 @@ impl Exchange {
         before: Option<&Terms>,
     ) -> Result<(), RejectReason> {
         let table = &self.instruments.markets[&{ terms.instrument }];
-        let fits = |price: Price, before| Some(price) == before || price.0 % table.tick_at(price).0 == 0;
-        if !fits(terms.price, before.map(|before| before.price)) {
-            return Err(RejectReason::OffTick);
-        }
-        if !fits(terms.stop_price, before.map(|before| before.stop_price)) {
-            return Err(RejectReason::StopPriceRefused);
-        }
         let instrument = self.instruments.get(terms.instrument).expect("it has terms");
-        // Value an order without a limit or stop price at the reference price. If there is none, the value is
-        // unknown and the order passes.
-        let value = |terms: &Terms| {
-            let price = [terms.price, terms.stop_price, instrument.reference]
-                .into_iter()
-                .find(|price| *price != Price(0));
-            price.map_or(i128::MAX, |price| notional_value(&instrument.market, price, terms.qty))
-        };
-        let least = before.map_or(i128::MAX, value).min(table.minimum_value.0);
-        if value(terms) < least { Err(RejectReason::OrderValueLimit) } else { Ok(()) }
+        checks::check_further_terms(instrument, table, terms, before)
     }
 }

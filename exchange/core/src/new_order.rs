@@ -233,18 +233,10 @@ impl Exchange {
         context: &CommandContext<'_>,
     ) -> Result<Admission, RejectReason> {
         let instrument = self.instruments.get(terms.instrument).ok_or(RejectReason::UnknownInstrument)?;
-        if !checks::is_supported_combination(terms) {
-            return Err(RejectReason::UnsupportedOrder);
-        }
-        checks::check_numbers(instrument, terms, context.timestamp)?;
+        checks::check_against_instrument(instrument, terms, context.timestamp, || {
+            self.check_further_terms(terms, None)
+        })?;
         let market = instrument.market;
-        if market.has_further_checks {
-            self.check_further_terms(terms, None)?;
-        }
-        if !checks::phase_accepts(market.phase, terms) {
-            return Err(RejectReason::NotInThisPhase);
-        }
-        checks::check_bands(instrument, terms)?;
         let limit = checks::worst_price(instrument, terms);
         let ladder = initial_ladder(market.phase, terms);
         let participant = self.sessions.participant(session);

@@ -1,17 +1,20 @@
-//! Dry runs of new orders. A preview repeats those engine checks for which the web node has the data, and
-//! estimates fills from the current book. Account limits and permissions are checked only by the engine.
+//! Dry runs of new orders. A preview calls the engine's checks of an order against its instrument, and
+//! estimates fills and the required funds from the current book. Account limits, permissions and the expiry
+//! time are checked only when the order is placed.
 
 use super::entry::RequestedOrder;
 use super::problem::Problem;
 use super::refusals;
-use crate::json::{Decimals, amount, price_limits};
+use crate::json::{Decimals, amount};
 use crate::state::ExchangeState;
+use exchange::InstrumentChecks;
 use orders::Instrument;
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::event::RejectReason;
-use wire::terms::{Checks, MAX_PRICE, MAX_QTY, OrderType, Phase, PostOnly, Side, Terms, TimeInForce};
-use wire::{AccountId, Money, ParticipantId, Price, Qty};
+use wire::market::MarketTerms;
+use wire::terms::{Checks, MAX_PRICE, OrderType, Phase, PostOnly, Side, Terms, TimeInForce};
+use wire::{AccountId, Money, Nanos, ParticipantId, Price, Qty};
 
 /// The deviation from the last price, in percent, at which a preview includes a warning.
 const FAR_PERCENT: i128 = 10;
@@ -48,23 +51,24 @@ pub(super) fn of(
     instrument: &Instrument,
     requested: &RequestedOrder,
 ) -> Result<Preview, Problem> {
-    let refused = |reason| refusals::of_order(reason, state, instrument.terms.instrument);
+    let rejected = |reason| refusals::of_order(reason, state, instrument.terms.instrument);
     let mut terms = requested.terms;
     if let Some(amount) = requested.amount {
-        terms.qty = quantity_for(state, instrument, &terms, amount).map_err(refused)?;
+        terms.qty = quantity_for(state, instrument, &terms, amount).map_err(rejected)?;
     }
     let terms = &terms;
-    check_terms(instrument, &state.ledger.markets.of(&instrument.terms), terms).map_err(refused)?;
+    let scale = state.ledger.value(&instrument.terms, Price(1), Qty(1));
+    check_terms(instrument, &state.ledger.markets.of(&instrument.terms), scale, terms).map_err(rejected)?;
     let limit = instrument.limit(terms);
     let fills = estimate(state, instrument, terms, limit);
     if terms.post_only == PostOnly::Yes && fills.qty > 0 {
-        return Err(refused(RejectReason::WouldTake));
+        return Err(rejected(RejectReason::WouldTake));
     }
     let (ledger, rules) = (&state.ledger, &instrument.terms);
     let decimals = ledger.money_decimals(rules);
     let qty_text = |qty| Decimals::of(rules).qty_text(Qty(qty));
     let fees = ledger.markets.fees(rules, owner);
-    let value = ledger.value(rules, Price(1), Qty(1)) * fills.notional;
+    let value = scale * fills.notional;
     let with_fee = |value: i128, fee: i32| value + value * i128::from(fee) / MILLION;
     let at = |price| with_fee(ledger.value(rules, price, terms.qty), fees.highest());
     let cost = match terms.order_type {
@@ -92,7 +96,7 @@ pub(super) fn of(
         }
     };
     if rules.checks == Checks::Funds && !is_covered {
-        return Err(refused(if money.is_some() {
+        return Err(rejected(if money.is_some() {
             RejectReason::InsufficientFunds
         } else {
             RejectReason::InsufficientShares
@@ -198,79 +202,18 @@ fn estimate(state: &ExchangeState, instrument: &Instrument, terms: &Terms, limit
     }
 }
 
-/// Runs the checks that depend only on the instrument, in the same order as the engine.
+/// Runs the engine's checks that depend only on the instrument. `scale` converts price × quantity into the
+/// currency's smallest unit.
 fn check_terms(
     instrument: &Instrument,
-    market: &wire::market::MarketTerms,
+    market: &MarketTerms,
+    scale: i128,
     terms: &Terms,
 ) -> Result<(), RejectReason> {
-    use OrderType::{Limit, Market, Stop, StopLimit};
-    use TimeInForce::{
-        AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel,
-    };
-    let time = terms.time_in_force;
-    let (displays, posts) = ({ terms.display } != Qty(0), terms.post_only == PostOnly::Yes);
-    let is_immediate = matches!(time, ImmediateOrCancel | FillOrKill);
-    let is_for_auction = matches!(time, AtTheOpen | AtTheClose);
-    let is_supported = match terms.order_type {
-        Market => !displays && !posts,
-        Limit => {
-            !(displays && is_immediate) && (!posts || matches!(time, Day | GoodTillCancel | GoodTillDate))
-        }
-        Stop => !is_for_auction && !displays && !posts,
-        StopLimit => !(is_for_auction || posts || displays && is_immediate),
-    };
-    if !is_supported {
-        return Err(RejectReason::UnsupportedOrder);
-    }
-    let (lot, qty) = (market.lot, terms.qty);
-    let is_price =
-        |price: Price| price > Price(0) && price.0 % market.tick_at(price).0 == 0 && price <= MAX_PRICE;
-    let checks = [
-        (qty == Qty(0), RejectReason::ZeroQuantity),
-        (!qty.0.is_multiple_of(lot.0), RejectReason::OffLot),
-        (qty > MAX_QTY, RejectReason::QuantityTooLarge),
-    ];
-    let priced = matches!(terms.order_type, Limit | StopLimit);
-    let price = terms.price;
-    let price_checks = [
-        (price <= Price(0), RejectReason::PriceNotPositive),
-        (price.0 % market.tick_at(price).0 != 0, RejectReason::OffTick),
-        (price > MAX_PRICE, RejectReason::PriceTooLarge),
-    ];
-    let has_stop = matches!(terms.order_type, Stop | StopLimit);
-    let display = terms.display;
-    let others = [
-        (has_stop && !is_price(terms.stop_price), RejectReason::StopPriceRefused),
-        (!display.0.is_multiple_of(lot.0) || display > qty, RejectReason::DisplayRefused),
-        (!phase_accepts(instrument.phase(), time, is_immediate), RejectReason::NotInThisPhase),
-    ];
-    let price_checks = price_checks.into_iter().filter(|_| priced);
-    let failed = checks.into_iter().chain(price_checks).chain(others).find(|(fails, _)| *fails);
-    if let Some((_, reason)) = failed {
-        return Err(reason);
-    }
-    let [lowest, highest] = price_limits(instrument);
-    let is_beyond = match terms.side {
-        Side::Buy => highest.is_some_and(|highest| price > highest),
-        Side::Sell => lowest.is_some_and(|lowest| price < lowest),
-    };
-    let (low, high) = (instrument.terms.bands.low, instrument.terms.bands.high);
-    let is_outside = price < low || high != Price(0) && price > high;
-    match terms.order_type {
-        Limit | StopLimit if is_outside => Err(RejectReason::OutsideBands),
-        Limit if is_beyond => Err(RejectReason::OutsideCollar),
-        _ => Ok(()),
-    }
-}
-
-fn phase_accepts(phase: Phase, time: TimeInForce, is_immediate: bool) -> bool {
-    match phase {
-        Phase::Closed | Phase::Halted => false,
-        Phase::PreOpen | Phase::OpeningAuction => !is_immediate,
-        Phase::Continuous => time != TimeInForce::AtTheOpen,
-        Phase::ClosingAuction => !is_immediate && time != TimeInForce::AtTheOpen,
-    }
+    let scale = u64::try_from(scale).map_err(|_| RejectReason::OutOfRange)?;
+    // A preview has no timestamp from the sequencer. At time 0, every expiry is still in the future.
+    InstrumentChecks::new(&instrument.terms, market, instrument.reference, scale)
+        .check_new_order(terms, Nanos(0))
 }
 
 fn warnings(instrument: &Instrument, terms: &Terms, fills: &Fills) -> Vec<String> {
@@ -291,4 +234,37 @@ fn warnings(instrument: &Instrument, terms: &Terms, fills: &Fills) -> Vec<String
         ));
     }
     warnings
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::terms::InstrumentTerms;
+    use wire::{InstrumentId, Symbol};
+
+    #[test]
+    fn a_preview_rejects_the_terms_that_the_engine_rejects() {
+        let id = InstrumentId(1);
+        let mut terms = InstrumentTerms::plain(id, Symbol::new(b"ACME").expect("short"), 2, Price(1), Qty(1));
+        terms.bands.collar = Price(10);
+        let mut market = MarketTerms::of(&terms);
+        market.minimum_value = Money(5_000);
+        let instrument = Instrument { terms, last: Price(100), reference: Price(100) };
+        let check = |order: Terms| check_terms(&instrument, &market, 10, &order);
+
+        let limit = Terms::limit(id, Side::Buy, Price(100), Qty(5));
+        assert_eq!(check(limit), Ok(()));
+        assert_eq!(check(Terms { qty: Qty(4), ..limit }), Err(RejectReason::OrderValueLimit));
+        assert_eq!(check(Terms { price: Price(111), ..limit }), Err(RejectReason::OutsideCollar));
+
+        // The collar of a stop-limit order is measured from its stop price.
+        let stop = Terms { order_type: OrderType::StopLimit, stop_price: Price(200), ..limit };
+        assert_eq!(check(Terms { price: Price(210), ..stop }), Ok(()));
+        assert_eq!(check(Terms { price: Price(211), ..stop }), Err(RejectReason::OutsideCollar));
+
+        let dated = Terms { time_in_force: TimeInForce::GoodTillDate, expire: Nanos(1), ..limit };
+        assert_eq!(check(dated), Ok(()));
+        let unpriced = Terms { order_type: OrderType::Market, price: Price(0), ..dated };
+        assert_eq!(check(unpriced), Err(RejectReason::UnsupportedOrder));
+    }
 }

@@ -277,8 +277,8 @@ impl<T: Transport> GatewayLink<T> {
         Progress::behind(self.following.last(), leading.committed, self.ports.sequenced.missing_since())
     }
 
-    /// Catches up from the live stream, the loggers' logs or a snapshot, as [`CatchUp`] decides. Calls `deliver`
-    /// for each of this gateway's commands that commits.
+    /// Catches up from the live stream, the loggers' logs or a snapshot, as [`CatchUp`] decides. Calls
+    /// `deliver` for each of this gateway's commands that commits.
     pub(crate) fn catch_up(
         &mut self,
         now: Nanos,
@@ -389,7 +389,11 @@ impl<T: Transport> GatewayLink<T> {
     }
 
     /// Receives the sequenced stream, and calls `deliver` with each committed command of this gateway.
-    pub(crate) fn receive_sequenced(&mut self, now: Nanos, deliver: DeliverCommitted<'_>) -> anyhow::Result<usize> {
+    pub(crate) fn receive_sequenced(
+        &mut self,
+        now: Nanos,
+        deliver: DeliverCommitted<'_>,
+    ) -> anyhow::Result<usize> {
         let Self { following, ports, settings, unanswered, incarnation, latency, .. } = self;
         let mut trouble = None;
         let work = ports

@@ -62,7 +62,8 @@ enum AppendError {
 impl<S: Subscription, L: Log> EventJournal<S, L> {
     pub(crate) fn new(
         journal: L,
-        mut stream: S, sources: EventSources,
+        mut stream: S,
+        sources: EventSources,
         source: Box<dyn EventSource>,
         names: SessionNames,
     ) -> Self {

@@ -363,7 +363,21 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     }
 
     fn save(&mut self, change: impl FnOnce(&mut DurableState)) -> anyhow::Result<()> {
+        let before = self.state;
         change(&mut self.state);
+        let DurableState { promise, incarnation, .. } = self.state;
+        cluster::invariant!(
+            promise == before.promise || promise.epoch > before.promise.epoch,
+            "{promise:?} would break {:?} at {}",
+            before.promise,
+            self.frames.last()
+        );
+        cluster::invariant!(
+            (promise, incarnation) == (before.promise, before.incarnation)
+                || (self.acknowledged, self.offered) == (Position::GENESIS, Position::GENESIS),
+            "the promise or incarnation changes at {} before acknowledgements are withdrawn",
+            self.frames.last()
+        );
         self.promise_store.save(&self.state).context("cannot store the promise")
     }
 
@@ -412,6 +426,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
             PrepareOutcome::AlreadyPromised => self.frames.last(),
             PrepareOutcome::Refused => return Ok(()),
         };
+        let promised = Promise { epoch, nonce };
+        cluster::invariant!(self.state.promise == promised, "{promised:?} is sent at {last}, but not stored");
         let member = Voter { node: self.settings.node, incarnation };
         self.control.send(Message::PrepareResponse(PrepareResponse { epoch, nonce, member, last }));
         Ok(())
@@ -538,6 +554,15 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     }
 
     fn ack_of(&self, position: Position) -> Ack {
+        cluster::invariant!(
+            self.state.promise == self.frames.promise() && position.epoch == self.state.promise.epoch,
+            "{position} is acknowledged, but the stored promise is {:?}",
+            self.state.promise
+        );
+        cluster::invariant!(
+            self.state.incarnation != Incarnation(0),
+            "{position} is acknowledged without an incarnation"
+        );
         let LoggerSettings { cluster, node: logger, .. } = self.settings;
         Ack { cluster, logger, incarnation: self.state.incarnation, position }
     }

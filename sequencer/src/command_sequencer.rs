@@ -107,8 +107,8 @@ impl CommandSequencer {
         Self { schema, stamper, streams, counters: SequencingCounters::default(), has_waiting: false }
     }
 
-    /// Sequences up to `capacity` commands from a gateway's packet, and passes each resulting frame to `out`. The
-    /// remaining commands are queued for [`CommandSequencer::drain`].
+    /// Sequences up to `capacity` commands from a gateway's packet, and passes each resulting frame to `out`.
+    /// The remaining commands are queued for [`CommandSequencer::drain`].
     ///
     /// # Errors
     /// The instance violated the protocol and has been closed.
@@ -149,7 +149,7 @@ impl CommandSequencer {
             }
             None => stream.repair.handle_packet(now, packet.first(), packet.blocks(), &mut deliver),
         }
-        let outcome = turn.outcome;
+        let outcome = turn.finish(stream);
         self.handle_outcome(instance, outcome)
     }
 
@@ -184,8 +184,9 @@ impl CommandSequencer {
                     &mut *out,
                 );
                 stream.repair.drain(now, &mut |number, bytes| turn.stamp(number, bytes));
-                left -= turn.outcome.stamped;
-                outcomes.push((instance, turn.outcome));
+                let outcome = turn.finish(stream);
+                left -= outcome.stamped;
+                outcomes.push((instance, outcome));
             }
             // Fence superseded gateway incarnations before the next round. Waiting until now is safe because
             // each round visits a gateway's older incarnation first.
@@ -315,6 +316,8 @@ impl CommandSequencer {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct CommandStream {
     repair: GapRepair,
+    /// The number of the next command to sequence. It is counted separately in order to check `repair`.
+    next: u64,
     /// The instance broke the protocol: nothing more is accepted from it.
     is_closed: bool,
 }
@@ -330,7 +333,11 @@ struct CommandStreams {
 }
 
 impl CommandStreams {
-    fn resume(gateways: impl IntoIterator<Item = NodeId>, stream_state: &StreamState, gap: GapConfig) -> Self {
+    fn resume(
+        gateways: impl IntoIterator<Item = NodeId>,
+        stream_state: &StreamState,
+        gap: GapConfig,
+    ) -> Self {
         let gateways = gateways.into_iter().map(|gateway| (gateway, Incarnation(0))).collect();
         let mut streams = Self { gateways, by_instance: BTreeMap::new(), gap };
         for (gateway, GatewayProgress { incarnation, last }) in stream_state.gateways() {
@@ -343,7 +350,7 @@ impl CommandStreams {
 
     fn begin(&mut self, instance: GatewayInstance, next: u64) {
         let stream =
-            CommandStream { repair: GapRepair::with_unmapped_window(next, self.gap), is_closed: false };
+            CommandStream { repair: GapRepair::with_unmapped_window(next, self.gap), next, is_closed: false };
         self.by_instance.insert(instance, stream);
     }
 
@@ -378,7 +385,8 @@ impl CommandStreams {
     /// Fences the gateway's older incarnations after this instance's `GatewayOpen` has been sequenced.
     fn handle_opened(&mut self, instance: GatewayInstance) {
         let GatewayInstance { gateway, incarnation } = instance;
-        self.gateways.insert(gateway, incarnation);
+        let previous = self.gateways.insert(gateway, incarnation);
+        cluster::invariant!(previous <= Some(incarnation), "the fenced {instance:?} has opened");
         self.by_instance.retain(|other, _| other.gateway != gateway || other.incarnation >= incarnation);
     }
 }
@@ -400,6 +408,8 @@ struct StampingTurn<'s> {
     capacity: usize,
     stamper: &'s mut Stamper,
     out: &'s mut dyn FnMut(&[u8]),
+    /// The timestamp of the last frame before this turn.
+    time_before: Nanos,
     outcome: TurnOutcome,
 }
 
@@ -412,7 +422,32 @@ impl<'s> StampingTurn<'s> {
         stamper: &'s mut Stamper,
         out: &'s mut dyn FnMut(&[u8]),
     ) -> Self {
-        Self { schema, instance, now, capacity, stamper, out, outcome: TurnOutcome::default() }
+        let time_before = stamper.last_time();
+        Self { schema, instance, now, capacity, stamper, out, time_before, outcome: TurnOutcome::default() }
+    }
+
+    /// Ends the turn, and checks the sequencer's invariants once for all of its commands.
+    #[inline]
+    fn finish(&self, stream: &mut CommandStream) -> TurnOutcome {
+        stream.next += self.outcome.stamped as u64;
+        cluster::invariant!(
+            stream.next == stream.repair.expected(),
+            "a command of {:?} was skipped or sequenced twice, at or before {}",
+            self.instance,
+            self.stamper.position()
+        );
+        cluster::invariant!(
+            self.outcome.stamped <= self.capacity,
+            "frame {} exceeds the limit on uncommitted frames",
+            self.stamper.position()
+        );
+        let time = self.stamper.last_time();
+        cluster::invariant!(
+            time == self.time_before || (self.time_before..self.stamper.time_limit()).contains(&time),
+            "the timestamp of frame {} goes backwards or overtakes a scheduled step",
+            self.stamper.position()
+        );
+        self.outcome
     }
 
     fn stamp(&mut self, number: u64, bytes: &[u8]) -> Delivery {

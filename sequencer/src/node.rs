@@ -384,6 +384,7 @@ impl<T: Transport> SequencerNode<T> {
         let CandidateState { candidacy, adopted_log, .. } = *candidate;
         self.ports.catch_up.stop();
         let grant = candidacy.grant().clone();
+        self.assert_may_lead(&grant);
         let (time, clock_step) = (self.time(now), self.clock_step);
         let Self { following, ports, settings, committed_state, .. } = self;
         // Passing `GENESIS` drops all buffered uncommitted frames. The adopted log replaces them.
@@ -408,11 +409,13 @@ impl<T: Transport> SequencerNode<T> {
         let mut stamper = Stamper::new(settings.node, grant.epoch, parent, stream_state.timestamp());
         stamper.set_clock_step(clock_step);
         let gateways = settings.gateways.keys().copied();
-        let mut sequencer = CommandSequencer::new(settings.schema, stamper, gateways, &stream_state, settings.gap);
+        let mut sequencer =
+            CommandSequencer::new(settings.schema, stamper, gateways, &stream_state, settings.gap);
         // The agenda catches up on steps scheduled since the log's last timestamp. A new log has none to
         // catch up on.
         let since = if parent == Position::GENESIS { time } else { stream_state.timestamp() };
-        let rules = if stream_state.has_rules() { stream_state.rules() } else { settings.schema.newest_rules() };
+        let rules =
+            if stream_state.has_rules() { stream_state.rules() } else { settings.schema.newest_rules() };
         let log = Takeover { adopted: &adopted, rules, founded: stream_state.founding_commands(), since };
         let founding = committed_state.agenda.begin(time, log);
         sequencer.set_time_limit(committed_state.agenda.barrier());
@@ -610,6 +613,11 @@ impl<T: Transport> SequencerNode<T> {
                     .map(|position| (position, sequencer.last_time() < before))
             })?;
             if stamped.is_some_and(|(_, went_back)| went_back) {
+                cluster::invariant!(
+                    command.command.kind == wire::ExtraCommandKind::ResetTime as u8,
+                    "the timestamp of frame {} goes backwards without a ResetTime",
+                    self.following.last()
+                );
                 self.handle_time_reset(now);
             }
             match stamped.map(|(position, _)| position) {
@@ -651,7 +659,8 @@ impl<T: Transport> SequencerNode<T> {
     fn stamp_snapshot_marker(&mut self, now: Nanos, capacity: usize) -> anyhow::Result<usize> {
         let SequencerState::Leader(leader) = &self.state else { return Ok(0) };
         let at = leader.sequencer.position().seq;
-        let Some(why) = leader.snapshots.due(now, at).filter(|_| leader.is_open_stamped && capacity > 0) else {
+        let Some(why) = leader.snapshots.due(now, at).filter(|_| leader.is_open_stamped && capacity > 0)
+        else {
             return Ok(0);
         };
         let body = Snapshot { why, reserved: [0; 7] };
@@ -693,6 +702,13 @@ impl<T: Transport> SequencerNode<T> {
             && is_heartbeat_due
         {
             self.next_leader_heartbeat_at = now.next_period(self.settings.leader_heartbeat_interval);
+            self.assert_may_lead(&leader.grant);
+            cluster::invariant!(
+                leader.sequencer.position() == self.following.last(),
+                "the leader has sequenced up to {}, but tracks commits up to {}",
+                leader.sequencer.position(),
+                self.following.last()
+            );
             let commit = self.following.commit_tracker();
             let leading = LeaderHeartbeat {
                 epoch: leader.grant.epoch,

@@ -216,7 +216,10 @@ mod tests {
         let swapped = SignedInstruction { signatures: good.signatures.clone(), ..other };
         assert_eq!(rejection(&verifier, &swapped), Some(InstructionRefusal::InvalidSignature(name("anna"))));
         let foreign = Instruction { cluster: 6, ..order.clone() };
-        assert_eq!(rejection(&verifier, &signed(&foreign, &["anna"])), Some(InstructionRefusal::OtherCluster));
+        assert_eq!(
+            rejection(&verifier, &signed(&foreign, &["anna"])),
+            Some(InstructionRefusal::OtherCluster)
+        );
         let borrowed = instruction("anna", end_day("cleo"));
         assert_eq!(
             rejection(&verifier, &signed(&borrowed, &["anna"])),

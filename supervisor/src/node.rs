@@ -419,7 +419,8 @@ fn log_decision(record: &ControlRecord, core: &Supervisor) {
             tracing::info!(%epoch, loggers = %core.control().current_voters(), "epoch started: its loggers are the voters from here on");
         }
         ControlRecord::IssueIncarnation { node, logger, .. } => {
-            let incarnation = core.control().issued_incarnation(*node).map_or(0, |issued| issued.incarnation.0);
+            let incarnation =
+                core.control().issued_incarnation(*node).map_or(0, |issued| issued.incarnation.0);
             tracing::info!(%node, logger, life = incarnation, "a process was admitted");
         }
         ControlRecord::Promote { voter, epoch } => {

@@ -66,8 +66,14 @@ impl<M: Machine> StateFetcher<M> {
         purpose: FetchPurpose,
     ) -> std::io::Result<Self> {
         let config_conflict = Arc::new(OnceLock::new());
-        let loader =
-            StateLoader::<M> { store, cluster, config, keep, purpose, config_conflict: Arc::clone(&config_conflict) };
+        let loader = StateLoader::<M> {
+            store,
+            cluster,
+            config,
+            keep,
+            purpose,
+            config_conflict: Arc::clone(&config_conflict),
+        };
         let span =
             (purpose == FetchPurpose::DisputeReplay).then(|| tracing::info_span!(parent: None, "inquiry"));
         Ok(Self { thread: archive::HistoryFetcher::start_within(span, loader, loggers)?, config_conflict })

@@ -134,6 +134,11 @@ impl FrameGate {
             return;
         }
         if self.compared == self.tail.len() {
+            cluster::invariant!(
+                self.hot && self.tail.len() < self.limit || here.seq <= self.committed.seq,
+                "the engine may not speculate beyond {}",
+                self.last_taken()
+            );
             self.tail.push_back(here);
         }
         self.compared += 1;

@@ -193,6 +193,11 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
             tracing::warn!(term = term.0, position = %self.replica.position(), "muted");
         }
         if generation != self.generation {
+            cluster::invariant!(
+                generation > self.generation,
+                "the engine returns to the discarded generation {generation} at {}",
+                self.replica.position()
+            );
             self.generation = generation;
             self.rebuild()?;
         }

@@ -73,6 +73,8 @@ impl QuarantineFilter {
         if disposition == Disposition::Skip {
             tracing::warn!(%at, "skipped: this command is quarantined");
             self.skipped.push(at);
+        } else if let Some(poison) = &self.poison {
+            cluster::invariant!(poison.at != at, "the poison command at {} is executed again", poison.at);
         }
         if self.poison.as_ref().is_some_and(|poison| poison.at.seq <= at.seq && poison.at != at) {
             // The engine is past the poison command: it was either skipped or is not part of this history.

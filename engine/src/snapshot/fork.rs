@@ -186,7 +186,8 @@ impl Child {
 fn run_child(
     pipes: ChildPipes,
     parent: Pid,
-    machine: &impl Machine, checkpoint: &ReplicaCheckpoint,
+    machine: &impl Machine,
+    checkpoint: &ReplicaCheckpoint,
     cluster: u64,
     store: &SnapshotStore,
 ) -> ! {
@@ -286,7 +287,8 @@ fn avoid_parent_cores() {
 /// Writes the file, waits until it may be published, and publishes it.
 fn write_snapshot(
     mut publish: PipeReader,
-    machine: &impl Machine, checkpoint: &ReplicaCheckpoint,
+    machine: &impl Machine,
+    checkpoint: &ReplicaCheckpoint,
     cluster: u64,
     store: &SnapshotStore,
 ) -> Result<SnapshotHead, ChildError> {

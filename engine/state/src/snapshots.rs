@@ -136,5 +136,9 @@ pub fn read<M: Machine>(
     };
     let sink = EventSink::with_capacity(M::reserved_events(config));
     let SnapshotInfo { position, digest, outbound, .. } = info;
-    Ok(Replica::restore(machine, sink, ReplicaCheckpoint { position, digest, outbound, ledger: stream_state }))
+    Ok(Replica::restore(
+        machine,
+        sink,
+        ReplicaCheckpoint { position, digest, outbound, ledger: stream_state },
+    ))
 }

@@ -252,3 +252,10 @@ fn frames_up_to_the_parent_of_an_epoch_are_not_received_again() {
     let strange = Position { chain: wire::Chain(7), ..parent };
     assert_eq!(gate.handle_leading(&leading(3, strange)), Some(Seq(1)));
 }
+
+#[test]
+#[should_panic(expected = "may not speculate")]
+fn a_muted_engine_that_takes_an_uncommitted_frame_stops() {
+    let frame = Log::new().stamp(NodeId(1), Incarnation(0), &Tick {});
+    FrameGate::new(8).handle_taken(position(&frame));
+}

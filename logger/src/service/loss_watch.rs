@@ -72,7 +72,8 @@ impl LossWatch {
         let (mut stored, mut reported) = (Position::GENESIS, None);
         loop {
             let is_last = done.requested();
-            let WatchedState { committed, has_rival } = *self.state.lock().unwrap_or_else(PoisonError::into_inner);
+            let WatchedState { committed, has_rival } =
+                *self.state.lock().unwrap_or_else(PoisonError::into_inner);
             // Ignore write errors here. Writes to the log will report a failing disk.
             if committed != stored && self.store(committed).is_ok() {
                 stored = committed;

@@ -82,7 +82,14 @@ pub(super) fn open(
             let dir = frames.dir().to_owned();
             drop(frames);
             journal::begin_behind(&dir, &options(Stream::Frames), position)?;
-            frames = open_journal(&dir, "log", &options(Stream::Frames), copies, &started.shutdown, &mut promise_store)?;
+            frames = open_journal(
+                &dir,
+                "log",
+                &options(Stream::Frames),
+                copies,
+                &started.shutdown,
+                &mut promise_store,
+            )?;
             crate::catch_up(&mut frames, &loggers, &stop)?;
         }
     }
@@ -95,7 +102,14 @@ pub(super) fn open(
         drop(events);
         let before = Position { seq: Seq(first.0 - 1), ..Position::GENESIS };
         journal::begin_behind(&dir, &options(Stream::Events), before)?;
-        events = Some(open_journal(&dir, "events", &options(Stream::Events), copies, &started.shutdown, &mut promise_store)?);
+        events = Some(open_journal(
+            &dir,
+            "events",
+            &options(Stream::Events),
+            copies,
+            &started.shutdown,
+            &mut promise_store,
+        )?);
     }
     if let Some(Err(TailError::Gone { first })) =
         events.as_ref().map(|events| Tail::open(events.dir(), Stream::Events, 1))
@@ -144,7 +158,8 @@ fn open_journal(
     directory: &Path,
     name: &str,
     options: &Options,
-    copies: &Copies, shutdown: &node::Shutdown,
+    copies: &Copies,
+    shutdown: &node::Shutdown,
     promise_store: &mut PromiseFile,
 ) -> anyhow::Result<Journal> {
     let repair = &mut |damage, found: &_| copies.repair(directory, options, damage, found, shutdown);

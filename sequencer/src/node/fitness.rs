@@ -3,7 +3,7 @@
 
 use super::{SequencerNode, SequencerState};
 use bus::Transport;
-use cluster::NodeHeartbeat;
+use cluster::{Grant, NodeHeartbeat};
 use wire::Nanos;
 
 impl<T: Transport> SequencerNode<T> {
@@ -18,6 +18,21 @@ impl<T: Transport> SequencerNode<T> {
         self.ports.control.is_clock_confirmed()
             && !self.ports.control.stands_still()
             && self.leaving_since.is_none()
+    }
+
+    /// Panics unless `grant` is the newest known one, names this process, and the clock is confirmed.
+    pub(super) fn assert_may_lead(&self, grant: &Grant) {
+        cluster::invariant!(
+            (grant.epoch, grant.nonce) == (self.highest_epoch, self.settings.token),
+            "this sequencer leads epoch {} at {}, but its grant is superseded or names another process",
+            grant.epoch,
+            self.following.last()
+        );
+        cluster::invariant!(
+            self.ports.control.is_clock_confirmed(),
+            "this sequencer leads at {} with an unconfirmed clock",
+            self.following.last()
+        );
     }
 
     /// Applies any confirmed clock step, and steps down if a majority of the loggers' hosts disagrees with

@@ -217,6 +217,12 @@ impl Acceptor {
     #[must_use]
     pub fn acknowledgeable(&self, last: Position) -> Option<Position> {
         let session = self.session?;
+        crate::invariant!(
+            session.epoch == self.promise.epoch,
+            "the logger follows epoch {} at {last}, but has promised epoch {}",
+            session.epoch,
+            self.promise.epoch
+        );
         if planted(Fault::LabelWithPromisedEpoch) && last.seq.0 > 0 {
             return Some(Position { epoch: self.promise.epoch, ..last });
         }

@@ -245,6 +245,7 @@ impl Candidacy {
     /// Adopts the most up-to-date log among the responses: highest epoch of the last frame first, then
     /// greatest length. That log contains every frame that a quorum can have committed.
     fn adopt(&mut self, now: Nanos) -> CandidateAction {
+        crate::invariant!(self.has_quorum(), "epoch {} adopts a log without a quorum", self.grant.epoch);
         let best = self.responses.iter().max_by_key(|(_, last)| {
             let epoch = if planted(Fault::AdoptLongest) { Epoch(0) } else { last.epoch };
             (epoch, last.seq)

@@ -179,6 +179,13 @@ impl CommitTracker {
         let acked = self.majority_acked();
         let advances = acked > self.committed && opens_at.is_some_and(|opens_at| acked >= opens_at);
         if advances {
+            let holders =
+                self.electorate.iter().filter(|voter| self.acked.get(voter) >= Some(&acked)).count();
+            crate::invariant!(
+                2 * holders > self.electorate.len(),
+                "frame {acked} commits in epoch {} with only {holders} acknowledgements",
+                self.epoch
+            );
             self.committed = acked;
         }
         advances

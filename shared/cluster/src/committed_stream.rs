@@ -89,6 +89,11 @@ impl<T> CommittedStream<T> {
         }
         let held = self.pending.iter().position(|(position, _)| *position == parent).map_or(0, |at| at + 1);
         self.pending.truncate(held);
+        crate::invariant!(
+            self.pending.is_empty() || self.last() == parent,
+            "uncommitted frames up to {} are kept, but epoch {epoch} continues from {parent}",
+            self.last()
+        );
         self.recent_chains.truncate_after(self.last().seq);
         Some(self.last().seq.next())
     }

@@ -223,7 +223,8 @@ impl ControlState {
         &mut self,
         after: Epoch,
         epoch: Epoch,
-        sequencer: NodeId, nonce: u64,
+        sequencer: NodeId,
+        nonce: u64,
         cold_start_voters: &[Voter],
     ) -> bool {
         if self.epoch() != after
@@ -346,7 +347,8 @@ impl ControlState {
 
     fn set_standbys(
         &mut self,
-        term: Term, engine: NodeId,
+        term: Term,
+        engine: NodeId,
         successor: Option<NodeId>,
         snapshot_writer: Option<NodeId>,
     ) -> bool {

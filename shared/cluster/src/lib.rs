@@ -57,6 +57,7 @@ pub mod divergence;
 pub mod electorate;
 pub mod gateway_instance;
 pub mod instruction;
+mod invariant;
 pub mod leadership;
 pub mod links;
 pub mod message;

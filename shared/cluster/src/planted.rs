@@ -152,3 +152,18 @@ pub fn planted(fault: Fault) -> bool {
 pub const fn planted(_: Fault) -> bool {
     false
 }
+
+/// Whether any fault is planted.
+#[cfg(lockstep_planted)]
+#[must_use]
+pub fn is_any_planted() -> bool {
+    CHOSEN.load(std::sync::atomic::Ordering::Relaxed) != 0
+}
+
+/// Always false in a build without planted faults.
+#[cfg(not(lockstep_planted))]
+#[must_use]
+#[inline(always)]
+pub const fn is_any_planted() -> bool {
+    false
+}

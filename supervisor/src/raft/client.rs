@@ -260,7 +260,10 @@ impl Client {
     }
 
     #[expect(clippy::result_large_err, reason = "the error is openraft's")]
-    fn remote<T, E: std::error::Error>(&self, response: Result<T, RaftError<u64, E>>) -> Result<T, Failed<E>> {
+    fn remote<T, E: std::error::Error>(
+        &self,
+        response: Result<T, RaftError<u64, E>>,
+    ) -> Result<T, Failed<E>> {
         response.map_err(|error| RPCError::RemoteError(RemoteError::new(self.target, error)))
     }
 }

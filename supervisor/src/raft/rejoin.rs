@@ -127,7 +127,8 @@ impl Survey {
     /// Whether the silent voters can know nothing that matters. The latest leader or candidate must have
     /// answered, because it may still count an acknowledgement that this supervisor has forgotten.
     fn is_conclusive(&self) -> bool {
-        let may_have_forgotten = |id: &&u64| self.responses.get(id).is_none_or(|standing| !standing.has_joined);
+        let may_have_forgotten =
+            |id: &&u64| self.responses.get(id).is_none_or(|standing| !standing.has_joined);
         let meets_every_majority =
             |voters: &BTreeSet<u64>| voters.iter().filter(may_have_forgotten).count() <= voters.len() / 2;
         let (_, candidate) = self.highest_vote();

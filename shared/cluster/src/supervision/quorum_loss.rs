@@ -92,7 +92,8 @@ impl Supervisor {
         &self,
         now: Nanos,
         epoch: Epoch,
-        sequencer: NodeId, nonce: u64,
+        sequencer: NodeId,
+        nonce: u64,
     ) -> Option<ControlRecord> {
         let after = self.control.epoch();
         if let Some(order) = self.current_order(now) {

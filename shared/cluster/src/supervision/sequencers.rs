@@ -35,7 +35,7 @@ impl Supervisor {
     pub(super) fn grant_epoch(&self, now: Nanos) -> Option<ControlRecord> {
         let Some(grant) = self.control.highest_grant() else {
             let (sequencer, nonce) = self.next_sequencer(now, None)?;
-return self.grant_to(now, ChangeReason::First, sequencer, nonce);
+            return self.grant_to(now, ChangeReason::First, sequencer, nonce);
         };
         let current = (grant.sequencer, grant.nonce);
         let why = self.replacement_reason(now, grant)?;
@@ -124,7 +124,8 @@ return self.grant_to(now, ChangeReason::First, sequencer, nonce);
         &self,
         now: Nanos,
         why: ChangeReason,
-        sequencer: NodeId, nonce: u64,
+        sequencer: NodeId,
+        nonce: u64,
     ) -> Option<ControlRecord> {
         let voters = self.control.current_voters();
         let voting = voters.iter().filter(|voter| self.is_present(now, *voter)).count();

@@ -439,7 +439,7 @@ impl Accounts {
         self.index.find(hash(account, instrument), same).map(HoldingId)
     }
 
-    pub(crate) fn has_room_for_holding(&self) -> bool {
+    pub(crate) fn has_capacity_for_holding(&self) -> bool {
         self.free_holdings() > 0
     }
 
@@ -481,7 +481,7 @@ impl Accounts {
         if account != HoldingRow::VACANT.account {
             return self.find_or_create_holding(account, instrument).ok();
         }
-        self.has_room_for_holding().then(|| {
+        self.has_capacity_for_holding().then(|| {
             self.rows.push(HoldingRow::VACANT);
             HoldingId(self.rows.len() as u32 - 1)
         })
@@ -497,7 +497,7 @@ impl Accounts {
         if let Some(found) = self.find_holding(account, instrument) {
             return Ok(found);
         }
-        if !self.has_room_for_holding() {
+        if !self.has_capacity_for_holding() {
             return Err(RejectReason::BookFull);
         }
         let id = self.vacant.pop().unwrap_or_else(|| {
@@ -675,12 +675,12 @@ impl Accounts {
         funded: bool,
     ) -> Result<Holding, RejectReason> {
         let Some(HoldingId(at)) = self.find_holding(account, instrument) else {
-            let refused = if self.has_room_for_holding() {
+            let rejected = if self.has_capacity_for_holding() {
                 RejectReason::InsufficientShares
             } else {
                 RejectReason::BookFull
             };
-            return Err(refused);
+            return Err(rejected);
         };
         let holding = &mut self.rows[at as usize].holding;
         let withheld = if funded { holding.open_sells.0 } else { 0 };

@@ -5,7 +5,7 @@ use crate::drop_copies::DropCopySource;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, LADDER_DIRECTIONS, are_valid, base_digits};
 use crate::limits::{MAX_CURRENCY_DECIMALS, MAX_FINER_DECIMALS};
-use crate::phases::refuse_command;
+use crate::phases::reject_command;
 use crate::sessions::MovedSession;
 use wire::auction::PriceControls;
 use wire::command::{
@@ -33,7 +33,7 @@ fn announce_result<B: EventBody>(
 ) {
     match done {
         Ok(body) => context.events.announce(&body),
-        Err(reason) => refuse_command(kind, reason, context),
+        Err(reason) => reject_command(kind, reason, context),
     }
 }
 
@@ -69,7 +69,7 @@ impl Exchange {
         let is_taken = |number| self.instruments.get(InstrumentId(number)).is_some();
         terms.instrument.0 = self.number_for(terms.instrument.0, is_taken, context);
         let Some((controls, market)) = self.try_define_instrument(terms, context) else {
-            return refuse_command(CommandKind::DefineInstrument, RejectReason::InstrumentRefused, context);
+            return reject_command(CommandKind::DefineInstrument, RejectReason::InstrumentRefused, context);
         };
         let instrument = self.instruments.existing(terms.instrument);
         context.events.announce(&InstrumentDefined { terms: instrument.terms });
@@ -103,10 +103,10 @@ impl Exchange {
     pub(crate) fn set_bands(&mut self, command: &SetBands, context: &mut CommandContext<'_>) {
         let SetBands { instrument: id, mut bands, act, .. } = *command;
         let Some(instrument) = self.instruments.get_mut(id) else {
-            return refuse_command(CommandKind::SetBands, RejectReason::UnknownInstrument, context);
+            return reject_command(CommandKind::SetBands, RejectReason::UnknownInstrument, context);
         };
         let Some(controls) = attached_controls(context).ok().filter(|_| are_valid(&bands)) else {
-            return refuse_command(CommandKind::SetBands, RejectReason::OutOfRange, context);
+            return reject_command(CommandKind::SetBands, RejectReason::OutOfRange, context);
         };
         if { bands.reference } != Price(0) {
             instrument.set_reference(bands.reference, self.trades.last, self.rules);
@@ -200,7 +200,7 @@ impl Exchange {
         let ResetSession { session, act } = *command;
         let was_owned = self.sessions.get(session).is_some_and(|known| known.owner.is_some());
         if !self.restart_numbers(session, act, context) {
-            return refuse_command(CommandKind::ResetSession, RejectReason::OutOfRange, context);
+            return reject_command(CommandKind::ResetSession, RejectReason::OutOfRange, context);
         }
         if was_owned {
             // The gateway logs the client out without another command, so cancel on disconnect is decided

@@ -58,13 +58,13 @@ struct Replacement {
 }
 
 impl Exchange {
-    /// Cancels the order, or rejects the request. `refused` is set if the gateway already found the request
+    /// Cancels the order, or rejects the request. `invalid` is set if the gateway already found the request
     /// invalid.
     #[inline(never)]
     pub(crate) fn cancel_order(
         &mut self,
         command: &CancelOrder,
-        refused: Option<&GatewayRefusal>,
+        invalid: Option<&GatewayRefusal>,
         context: &mut CommandContext<'_>,
     ) {
         let (session, request) = (command.session, command.cl_ord_id);
@@ -76,8 +76,8 @@ impl Exchange {
             command.orig_cl_ord_id,
             context,
         );
-        let found = match refused {
-            Some(refused) => Err(refused.reason),
+        let found = match invalid {
+            Some(invalid) => Err(invalid.reason),
             None => self.check_target(&target, &key, command.instrument, command.side, context).or_else(
                 |reason| {
                     // A cancel may proceed even if its ClOrdID cannot be shown to be new. A duplicate is
@@ -114,19 +114,19 @@ impl Exchange {
                     request,
                     orig_cl_ord_id: command.orig_cl_ord_id,
                 };
-                let text = refused.map(|refused| refused.text);
+                let text = invalid.map(|invalid| invalid.text);
                 self.reject_request(session, &target, &rejected, reason, text, context);
             }
         }
     }
 
-    /// Replaces the order, which may then match, or rejects the request. `refused` is set if the gateway
+    /// Replaces the order, which may then match, or rejects the request. `invalid` is set if the gateway
     /// already found the request invalid.
     #[inline(never)]
     pub(crate) fn replace_order(
         &mut self,
         command: &ReplaceOrder,
-        refused: Option<&GatewayRefusal>,
+        invalid: Option<&GatewayRefusal>,
         context: &mut CommandContext<'_>,
     ) {
         let (session, request, orig_cl_ord_id) = (command.session, command.cl_ord_id, command.orig_cl_ord_id);
@@ -139,8 +139,8 @@ impl Exchange {
             orig_cl_ord_id,
             context,
         );
-        let found = match refused {
-            Some(refused) => Err(refused.reason),
+        let found = match invalid {
+            Some(invalid) => Err(invalid.reason),
             None => {
                 let side = { command.terms }.side;
                 self.check_target(&target, &key, instrument, side, context).and_then(|slot| {
@@ -154,7 +154,7 @@ impl Exchange {
             Err(reason) => {
                 let rejected =
                     RejectedRequest { response_to: ResponseTo::Replace, instrument, request, orig_cl_ord_id };
-                let text = refused.map(|refused| refused.text);
+                let text = invalid.map(|invalid| invalid.text);
                 return self.reject_request(session, &target, &rejected, reason, text, context);
             }
         };
@@ -230,12 +230,12 @@ impl Exchange {
     /// request lacks that string if it identified the order in another way.
     fn request_attachments(
         &mut self,
-        present: ClOrdId,
+        current: ClOrdId,
         order: EchoId,
         context: &CommandContext<'_>,
     ) -> EchoId {
         let own = self.echoes.insert(context.attachments);
-        let all = self.echoes.with_strings(own, [present], StringSource::Order(order));
+        let all = self.echoes.with_strings(own, [current], StringSource::Order(order));
         self.echoes.release(own);
         all
     }
@@ -262,7 +262,7 @@ impl Exchange {
                 ClOrdIdUse::Unchecked => Target::unknown(RejectReason::IdUnchecked),
             }
         } else if is_owner {
-            self.present_target(&self.cl_ord_ids.key(session, orig))
+            self.current_target(&self.cl_ord_ids.key(session, orig))
         } else {
             Target::unknown(RejectReason::NotLoggedOn)
         };
@@ -326,7 +326,7 @@ impl Exchange {
     }
 
     /// Finds an order under rules version 1, where only its current ClOrdID identifies it.
-    fn present_target(&self, key: &ClOrdIdKey) -> Target {
+    fn current_target(&self, key: &ClOrdIdKey) -> Target {
         let order = self.cl_ord_ids.find(key).and_then(|id| match self.cl_ord_ids.get(id).state {
             ClOrdIdState::Open(slot) => Some(KnownOrder::Open(slot)),
             ClOrdIdState::Closed(_) => Some(KnownOrder::Closed(id)),

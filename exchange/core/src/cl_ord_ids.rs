@@ -28,7 +28,7 @@ const PREFETCHED_USES: usize = 8;
 const ENDED_TOGETHER: usize = 32;
 
 /// The maximum number of ClOrdIDs evicted in one step.
-pub(crate) const MOST_FORGOTTEN: usize = 8;
+pub(crate) const MOST_EVICTED: usize = 8;
 
 /// The slot index of a used ClOrdID. After eviction, the slot may be reused for another ClOrdID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,7 +112,7 @@ const _: () = assert!(size_of::<Aged>() == 16);
 
 /// The ClOrdID eviction watermark for the current trading day.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Forgotten {
+pub(crate) struct Evicted {
     /// Every evicted ClOrdID was used at or before this sequence number. It starts at the command that began
     /// the day or activated rules version 3.
     pub(crate) up_to: Seq,
@@ -226,7 +226,7 @@ pub(crate) struct ClOrdIdIndex {
     limit: usize,
     /// Eviction starts when fewer than this many slots are free.
     reserve: usize,
-    pub(crate) forgotten: Forgotten,
+    pub(crate) evicted: Evicted,
     /// Mixed into every hash, so that clients cannot craft colliding ClOrdIDs.
     pub(crate) seed: u64,
 }
@@ -238,11 +238,11 @@ impl ClOrdIdIndex {
         Self {
             used: ReservedVec::new(limit, MAX_NAMES as usize),
             ages: BlockQueue::new(limit),
-            free: Vec::with_capacity(reserve as usize + MOST_FORGOTTEN),
+            free: Vec::with_capacity(reserve as usize + MOST_EVICTED),
             index: HashIndex::new(limit),
             limit,
             reserve: reserve as usize,
-            forgotten: Forgotten::default(),
+            evicted: Evicted::default(),
             seed: 0,
         }
     }
@@ -532,10 +532,10 @@ impl ClOrdIdIndex {
         self.limit.wrapping_sub(self.len()) < self.reserve && self.len() > 0
     }
 
-    /// Evicts the `count` oldest ClOrdIDs, at most [`MOST_FORGOTTEN`]. An open order's current ClOrdID moves
+    /// Evicts the `count` oldest ClOrdIDs, at most [`MOST_EVICTED`]. An open order's current ClOrdID moves
     /// to the back of the queue instead. Calls `lost` for each open order that loses a former ClOrdID.
     #[inline(never)]
-    pub(crate) fn forget_oldest(&mut self, count: usize, mut lost: impl FnMut(Slot)) {
+    pub(crate) fn evict_oldest(&mut self, count: usize, mut lost: impl FnMut(Slot)) {
         for _ in 0..count {
             let Some(aged) = self.ages.pop_front() else { break };
             if let Some(slot) = self.pass(aged) {
@@ -544,18 +544,18 @@ impl ClOrdIdIndex {
         }
         // Prefetch in two stages: index buckets and redirect targets for the next call, and the records
         // themselves for the call after that.
-        let upcoming = self.ages.front(2 * MOST_FORGOTTEN);
+        let upcoming = self.ages.front(2 * MOST_EVICTED);
         let (next, later) = upcoming.split_at(upcoming.len() / 2);
         for aged in next {
             self.index.prefetch(aged.hash.into());
-            if let ClOrdIdState::Redirect(present) = self.get(aged.id).state {
-                prefetch(&self.used, present.0 as usize);
+            if let ClOrdIdState::Redirect(current) = self.get(aged.id).state {
+                prefetch(&self.used, current.0 as usize);
             }
         }
         later.iter().for_each(|aged| prefetch(&self.used, aged.id.0 as usize));
     }
 
-    /// Evicts or requeues one entry for [`ClOrdIdIndex::forget_oldest`]. If it was a former ClOrdID of an
+    /// Evicts or requeues one entry for [`ClOrdIdIndex::evict_oldest`]. If it was a former ClOrdID of an
     /// open order, returns that order.
     #[inline(always)]
     fn pass(&mut self, aged: Aged) -> Option<Slot> {
@@ -566,10 +566,10 @@ impl ClOrdIdIndex {
                 return None;
             }
             ClOrdIdState::Closed(_) => None,
-            ClOrdIdState::Redirect(_) => self.resolve(id).and_then(|present| self.open_slot(present)),
+            ClOrdIdState::Redirect(_) => self.resolve(id).and_then(|current| self.open_slot(current)),
         };
         self.remove(aged);
-        self.forgotten = Forgotten { up_to: self.forgotten.up_to.max(used_at), any: true };
+        self.evicted = Evicted { up_to: self.evicted.up_to.max(used_at), any: true };
         earlier
     }
 
@@ -585,7 +585,7 @@ impl ClOrdIdIndex {
     /// The sequence number at which each stored ClOrdID was used, in queue order. Values below the eviction
     /// watermark are raised to it.
     pub(crate) fn uses(&self) -> impl Iterator<Item = Seq> + Clone {
-        self.ages.iter().map(|aged| aged.used_at.max(self.forgotten.up_to))
+        self.ages.iter().map(|aged| aged.used_at.max(self.evicted.up_to))
     }
 
     /// Restores, from a snapshot, the sequence number at which a ClOrdID was used.
@@ -602,7 +602,7 @@ impl ClOrdIdIndex {
             if let Some(later) = self.ages.get(PREFETCHED_USES) {
                 prefetch(&self.used, later.id.0 as usize);
             }
-            if self.resolve(aged.id).and_then(|present| self.open_slot(present)).is_some() {
+            if self.resolve(aged.id).and_then(|current| self.open_slot(current)).is_some() {
                 self.ages.push_back(aged);
             } else {
                 self.index.prefetch(aged.hash.into());
@@ -693,8 +693,8 @@ mod tests {
         index.end_day();
         assert_eq!(index.len(), 3);
         let first = index.find(&key(&index, 1, "a")).expect("the order is open");
-        let present = index.resolve(first).expect("it is open");
-        assert_eq!(index.get(present).cl_ord_id, ClOrdId::new(b"c").expect("short"));
+        let current = index.resolve(first).expect("it is open");
+        assert_eq!(index.get(current).cl_ord_id, ClOrdId::new(b"c").expect("short"));
     }
 
     #[test]
@@ -773,14 +773,14 @@ mod tests {
     /// number of use.
     type Expected = Vec<(u64, bool, u64)>;
 
-    fn check_against(index: &ClOrdIdIndex, expected: &Expected, forgotten: u64) {
+    fn check_against(index: &ClOrdIdIndex, expected: &Expected, evicted: u64) {
         assert!(index.is_consistent());
         assert_eq!((index.len(), index.remaining()), (expected.len(), index.limit - expected.len()));
         let orders: Vec<u64> = index.iter().map(|(used, ..)| used.order.0).collect();
         assert_eq!(orders, expected.iter().map(|(order, ..)| *order).collect::<Vec<_>>());
         let uses: Vec<u64> = index.uses().map(|seq| seq.0).collect();
-        assert_eq!(uses, expected.iter().map(|(_, _, at)| (*at).max(forgotten)).collect::<Vec<_>>());
-        assert_eq!(index.forgotten.up_to, Seq(forgotten));
+        assert_eq!(uses, expected.iter().map(|(_, _, at)| (*at).max(evicted)).collect::<Vec<_>>());
+        assert_eq!(index.evicted.up_to, Seq(evicted));
     }
 
     proptest! {
@@ -792,19 +792,19 @@ mod tests {
             steps in prop::collection::vec((0_usize..4, 0_usize..30, any::<bool>()), 1..200)
         ) {
             let mut index = ClOrdIdIndex::new(7, 4);
-            let (mut expected, mut forgotten): (Expected, u64) = (Vec::new(), 0);
-            for (number, (forget, close, open)) in (1..).zip(steps) {
+            let (mut expected, mut evicted): (Expected, u64) = (Vec::new(), 0);
+            for (number, (evict, close, open)) in (1..).zip(steps) {
                 if number == 40 {
                     index.raise(20, 4);
                 }
                 index.move_index_entries();
-                for _ in 0..forget.min(expected.len()) {
-                    index.forget_oldest(1, |_| {});
+                for _ in 0..evict.min(expected.len()) {
+                    index.evict_oldest(1, |_| {});
                     let (order, is_open, at) = expected.remove(0);
                     if is_open {
                         expected.push((order, true, at));
                     } else {
-                        forgotten = forgotten.max(at);
+                        evicted = evicted.max(at);
                     }
                 }
                 if let Some((order, is_open, _)) = expected.get_mut(close) {
@@ -818,7 +818,7 @@ mod tests {
                     index.insert(&key(&index, 1, &format!("{number}")), OrderId(number), state, Seq(number));
                     expected.push((number, open, number));
                 }
-                check_against(&index, &expected, forgotten);
+                check_against(&index, &expected, evicted);
             }
         }
     }
@@ -830,9 +830,9 @@ mod tests {
         let request = key(&index, 1, "cancel");
         let request = index.insert(&request, OrderId(5), ClOrdIdState::Redirect(order[1]), Seq(6));
         index.set_state(order[1], ClOrdIdState::Closed(FILLED));
-        index.forget_oldest(1, |_| {});
+        index.evict_oldest(1, |_| {});
         assert_eq!(index.resolve(request), Some(order[1]));
-        index.forget_oldest(1, |_| {});
+        index.evict_oldest(1, |_| {});
         assert_eq!(index.resolve(request), None);
         // Another order reuses the freed slot.
         replaced(&mut index, 7, &["c", "d", "e"]);

@@ -6,7 +6,7 @@ use crate::debts::report_debts;
 use crate::exchange::{CommandContext, Exchange};
 use crate::forgetting::KnownOrder;
 use crate::orders::{Addressee, Subject};
-use crate::phases::refuse_command;
+use crate::phases::reject_command;
 use crate::trades::{Trade, TradeParty};
 use wire::command::{BustTrade, CorrectTrade, Side};
 use wire::event::{OrderStatus, OrderView, RejectReason, TradeBusted, TradeCorrected, TradeSide};
@@ -33,7 +33,7 @@ impl Exchange {
     pub(crate) fn bust_trade(&mut self, command: &BustTrade, context: &mut CommandContext<'_>) {
         let BustTrade { trade, act } = *command;
         let Some(kept) = self.trades.get_mut(trade) else {
-            return refuse_command(CommandKind::BustTrade, RejectReason::UnknownTrade, context);
+            return reject_command(CommandKind::BustTrade, RejectReason::UnknownTrade, context);
         };
         let was = *kept;
         let Some((is, debts)) = self.settle_again(&was, None, CommandKind::BustTrade, context) else {
@@ -68,14 +68,14 @@ impl Exchange {
     pub(crate) fn correct_trade(&mut self, command: &CorrectTrade, context: &mut CommandContext<'_>) {
         let CorrectTrade { trade, price, qty, act } = *command;
         let Some(kept) = self.trades.get_mut(trade) else {
-            return refuse_command(CommandKind::CorrectTrade, RejectReason::UnknownTrade, context);
+            return reject_command(CommandKind::CorrectTrade, RejectReason::UnknownTrade, context);
         };
         let was = *kept;
         let market = self.instruments.existing(was.instrument).market;
         let priced = (Price(1)..=MAX_PRICE).contains(&price) && market.tick.divides(price);
         let sized = (Qty(1)..=MAX_QTY).contains(&qty) && qty.0.is_multiple_of(market.lot);
         if !priced || !sized || qty > was.qty && self.rules.corrections_never_raise_quantity() {
-            return refuse_command(CommandKind::CorrectTrade, RejectReason::OutOfRange, context);
+            return reject_command(CommandKind::CorrectTrade, RejectReason::OutOfRange, context);
         }
         let Some((mut is, debts)) =
             self.settle_again(&was, Some((price, qty)), CommandKind::CorrectTrade, context)
@@ -135,7 +135,7 @@ impl Exchange {
             self.rebook(&is, true);
         }
         self.rebook(was, false);
-        refuse_command(kind, RejectReason::InsufficientFunds, context);
+        reject_command(kind, RejectReason::InsufficientFunds, context);
         report_debts(&debts, context);
         None
     }

@@ -83,14 +83,14 @@ impl Exchange {
     /// Whether the participant may open another account.
     pub(crate) fn has_share_of_accounts(&self, participant: ParticipantId) -> bool {
         let places = self.accounts.opened.places();
-        places.has_room(participant)
+        places.has_capacity(participant)
             && self.customer_terms(participant).is_none_or(|terms| places.taken(participant) < terms.accounts)
     }
 
     /// Whether the participant may place another hold.
     pub(crate) fn has_share_of_holds(&self, participant: ParticipantId) -> bool {
         let holds = self.ledger.holds.shares();
-        holds.has_room(participant)
+        holds.has_capacity(participant)
             && self.customer_terms(participant).is_none_or(|terms| holds.taken(participant) < terms.holds)
     }
 

@@ -5,7 +5,7 @@ use crate::exchange::{CommandContext, Exchange};
 use crate::keys::Key;
 use crate::ledger::strings;
 use crate::limits::{MAX_HOLDINGS, MAX_PARTICIPANTS, MAX_SESSIONS};
-use crate::phases::refuse_extra;
+use crate::phases::reject_extra;
 use wire::command::{EngineLimit, Verification};
 use wire::customers::FIRST_CREATED;
 use wire::event::{
@@ -44,12 +44,12 @@ impl Exchange {
         });
         let participant = match checked {
             Ok(participant) => participant,
-            Err(reason) => return refuse_extra(ExtraCommandKind::CreateCustomer, reason, context),
+            Err(reason) => return reject_extra(ExtraCommandKind::CreateCustomer, reason, context),
         };
-        self.make_room_for(EngineLimit::Participants, participant.0, MAX_PARTICIPANTS, act, context);
+        self.ensure_capacity_for(EngineLimit::Participants, participant.0, MAX_PARTICIPANTS, act, context);
         if self.rules.isolates_customers() {
             let needed = HOLDINGS_PER_CUSTOMER * (participant.0 - FIRST_CREATED + 1);
-            self.make_room_for(EngineLimit::Holdings, needed, MAX_HOLDINGS, act, context);
+            self.ensure_capacity_for(EngineLimit::Holdings, needed, MAX_HOLDINGS, act, context);
         }
         self.accounts.define_participant(participant).expect("the number is free and below the limit");
         context.events.announce(&ParticipantDefined { participant, reserved: [0; 4], name });
@@ -77,7 +77,7 @@ impl Exchange {
         let known = self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant);
         match known.and_then(|_| self.check_account_for(participant, account, context)) {
             Ok(()) => _ = self.open_for(participant, account, context),
-            Err(reason) => refuse_extra(ExtraCommandKind::OpenAccountFor, reason, context),
+            Err(reason) => reject_extra(ExtraCommandKind::OpenAccountFor, reason, context),
         }
     }
 
@@ -112,7 +112,11 @@ impl Exchange {
         {
             return Err(RejectReason::NotPermitted);
         }
-        if self.accounts.opened.places().has_room(participant) { Ok(()) } else { Err(RejectReason::BookFull) }
+        if self.accounts.opened.places().has_capacity(participant) {
+            Ok(())
+        } else {
+            Err(RejectReason::BookFull)
+        }
     }
 
     fn open_for(
@@ -143,7 +147,7 @@ impl Exchange {
                 context.events.announce(&SessionNamed { session, comp_id });
                 context.events.attach(AttachmentBuffer::of(&login).get());
             }
-            Err(reason) => refuse_extra(ExtraCommandKind::SetSession, reason, context),
+            Err(reason) => reject_extra(ExtraCommandKind::SetSession, reason, context),
         }
     }
 
@@ -167,7 +171,7 @@ impl Exchange {
         }
         drop(sessions);
         let session = SessionId(next_number(self.sessions.used(), MAX_SESSIONS)?);
-        self.make_room_for(EngineLimit::Sessions, session.0, MAX_SESSIONS, act, context);
+        self.ensure_capacity_for(EngineLimit::Sessions, session.0, MAX_SESSIONS, act, context);
         self.sessions.assign(session, participant, None);
         self.sessions.name(session, comp_id)?;
         context.events.announce(&SessionAssigned { session, participant });

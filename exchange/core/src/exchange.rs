@@ -20,7 +20,7 @@ use crate::machine::{Sequenced, StateMachine, UnknownRules};
 use crate::name_prefixes::NamePrefixes;
 use crate::open_orders::{OpenOrders, OrderRecord};
 use crate::orders::{Addressee, LadderKind, Order, SessionOrders};
-use crate::phases::{refuse_command, refuse_extra};
+use crate::phases::{reject_command, reject_extra};
 use crate::proposals::Proposals;
 use crate::protection::Protections;
 use crate::sessions::{Owner, Sessions, has_fix_number};
@@ -432,12 +432,12 @@ impl Exchange {
                 self.move_index_entries();
             }
             self.end_due(context);
-            self.forget_cl_ord_ids();
+            self.evict_cl_ord_ids();
         }
         if self.rules.has_attachments() {
             context.attachments = attachments;
         }
-        let (refused, ledger_id) = match extension {
+        let (rejected, ledger_id) = match extension {
             Some(CommandExtension::Refused(text)) => (Some(text), None),
             Some(CommandExtension::LedgerId(check)) => (None, Some(check)),
             _ => (None, None),
@@ -450,12 +450,12 @@ impl Exchange {
                 .value()
                 .is_some_and(|first| self.reject_late_retry(first, &input.command, context))
             || extension.is_some_and(|extension| extension.is_possible_resend())
-                && self.answer_possible_resend(&input.command, context);
+                && self.respond_to_possible_resend(&input.command, context);
         match input.command {
             _ if is_answered => {}
             Command::NewOrder(command) => self.new_order(command, context),
-            Command::CancelOrder(command) => self.cancel_order(command, refused, context),
-            Command::ReplaceOrder(command) => self.replace_order(command, refused, context),
+            Command::CancelOrder(command) => self.cancel_order(command, rejected, context),
+            Command::ReplaceOrder(command) => self.replace_order(command, rejected, context),
             _ => self.execute_other(input, ledger_id, context),
         }
         self.sessions.act_for(None);
@@ -474,9 +474,9 @@ impl Exchange {
         let kind = input.command.kind();
         match input.command {
             _ if kind.since() > self.rules.max(Rules(1)) => {
-                refuse_command(kind, RejectReason::OutOfRange, context);
+                reject_command(kind, RejectReason::OutOfRange, context);
             }
-            _ if !self.take_approval(context) => refuse_command(kind, RejectReason::TooLate, context),
+            _ if !self.take_approval(context) => reject_command(kind, RejectReason::TooLate, context),
             Command::NewOrder(_) | Command::CancelOrder(_) | Command::ReplaceOrder(_) => {
                 unreachable!("the caller executes what is about one order")
             }
@@ -508,11 +508,11 @@ impl Exchange {
             Command::RulesVersion(version)
                 if self.rules.cannot_be_lowered() && { version.rules } < self.rules =>
             {
-                refuse_command(kind, RejectReason::OutOfRange, context);
+                reject_command(kind, RejectReason::OutOfRange, context);
             }
             Command::RulesVersion(version) => {
                 if { version.rules }.forgets_old_ids() && !self.rules.forgets_old_ids() {
-                    self.begin_forgetting(context.seq);
+                    self.begin_eviction(context.seq);
                 }
                 if { version.rules }.quantities_have_decimals() && !self.rules.quantities_have_decimals() {
                     self.instruments.begin_quantity_decimals();
@@ -589,7 +589,7 @@ impl Exchange {
     ) {
         match execute(self, command) {
             Ok(()) => self.announce_executed(command, act, context),
-            Err(reason) => refuse_extra(B::KIND, reason, context),
+            Err(reason) => reject_extra(B::KIND, reason, context),
         }
     }
 
@@ -658,10 +658,10 @@ impl StateMachine for Exchange {
         };
         match own_id {
             Some(own_id)
-                if attachments.is_empty() && self.uses_plain_path() && !self.is_any_due(input.timestamp) =>
+                if attachments.is_empty() && self.uses_fast_path() && !self.is_any_due(input.timestamp) =>
             {
-                self.forget_cl_ord_ids();
-                if !self.execute_plainly(input, own_id, events) {
+                self.evict_cl_ord_ids();
+                if !self.execute_fast(input, own_id, events) {
                     self.execute(input, extension, attachments, events, Upkeep::Done);
                 }
             }
@@ -687,9 +687,9 @@ impl StateMachine for Exchange {
         let now = context.timestamp;
         match command {
             _ if AnyCommand::Extra(command).since() > self.rules.max(Rules(6)) => {
-                refuse_extra(command.kind(), RejectReason::OutOfRange, context);
+                reject_extra(command.kind(), RejectReason::OutOfRange, context);
             }
-            _ if !self.take_approval(context) => refuse_extra(command.kind(), RejectReason::TooLate, context),
+            _ if !self.take_approval(context) => reject_extra(command.kind(), RejectReason::TooLate, context),
             ExtraCommand::Propose(body) => {
                 self.execute_settings(body, body.act, context, |exchange, body| exchange.propose(body, now));
             }

@@ -10,7 +10,7 @@
 //! would fill the table. Such an order is then also indexed by its order id, which the gateway's lookup
 //! supplies.
 
-use crate::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, Forgotten, MOST_FORGOTTEN};
+use crate::cl_ord_ids::{ClOrdIdKey, ClOrdIdRef, ClOrdIdState, Evicted, MOST_EVICTED};
 use crate::exchange::{CommandContext, Exchange};
 use crate::index::Vacancy;
 use crate::rejections::sender_of;
@@ -24,7 +24,7 @@ use wire::{ClOrdId, Command, OrderId, Seq, SessionId};
 /// frees nothing, yet each command consumes a slot. The headroom must last until eviction has scanned past
 /// every open order.
 pub(crate) fn reserve(most_open_orders: u32) -> u32 {
-    most_open_orders / MOST_FORGOTTEN as u32 + 2
+    most_open_orders / MOST_EVICTED as u32 + 2
 }
 
 /// An order whose state is still in the engine's memory.
@@ -51,17 +51,17 @@ pub(crate) enum ClOrdIdUse {
 impl Exchange {
     /// Evicts a few of the oldest ClOrdIDs if the table is nearly full.
     #[inline]
-    pub(crate) fn forget_cl_ord_ids(&mut self) {
+    pub(crate) fn evict_cl_ord_ids(&mut self) {
         if self.cl_ord_ids.is_short() && self.rules.forgets_old_ids() {
             let Self { cl_ord_ids, session_orders, orders, .. } = self;
-            cl_ord_ids.forget_oldest(MOST_FORGOTTEN, |slot| session_orders.lose_cl_ord_id(slot, orders));
+            cl_ord_ids.evict_oldest(MOST_EVICTED, |slot| session_orders.lose_cl_ord_id(slot, orders));
         }
     }
 
     /// Resets the eviction watermark to the command `now`, which starts a trading day or activates rules
     /// version 3.
-    pub(crate) fn begin_forgetting(&mut self, now: Seq) {
-        self.cl_ord_ids.forgotten = Forgotten { up_to: now, any: false };
+    pub(crate) fn begin_eviction(&mut self, now: Seq) {
+        self.cl_ord_ids.evicted = Evicted { up_to: now, any: false };
     }
 
     /// Rejects a request that was first attempted on an earlier trading day, and returns whether it did. That
@@ -85,7 +85,7 @@ impl Exchange {
     /// false, call [`Exchange::look_up`].
     #[inline(always)]
     pub(crate) fn is_unused_id(&self, key: &ClOrdIdKey, check: IdCheck) -> bool {
-        self.is_none_forgotten(check) && self.cl_ord_ids.find(key).is_none()
+        self.is_none_evicted(check) && self.cl_ord_ids.find(key).is_none()
     }
 
     /// Like `is_unused_id`, but returns the index position at which to insert the unused ClOrdID.
@@ -96,13 +96,13 @@ impl Exchange {
         cl_ord_id: &ClOrdId,
         check: IdCheck,
     ) -> Option<Vacancy> {
-        if self.is_none_forgotten(check) { self.cl_ord_ids.vacancy(session, cl_ord_id) } else { None }
+        if self.is_none_evicted(check) { self.cl_ord_ids.vacancy(session, cl_ord_id) } else { None }
     }
 
     /// Whether the ClOrdID that the gateway looked up is certainly not among the evicted ones.
     #[inline(always)]
-    fn is_none_forgotten(&self, IdCheck { checked, known }: IdCheck) -> bool {
-        let Forgotten { up_to, any } = self.cl_ord_ids.forgotten;
+    fn is_none_evicted(&self, IdCheck { checked, known }: IdCheck) -> bool {
+        let Evicted { up_to, any } = self.cl_ord_ids.evicted;
         known == OrderId(0) && (!any || checked >= up_to)
     }
 
@@ -121,7 +121,7 @@ impl Exchange {
         {
             return ClOrdIdUse::Order(KnownOrder::Open(slot));
         }
-        let Forgotten { up_to, any } = self.cl_ord_ids.forgotten;
+        let Evicted { up_to, any } = self.cl_ord_ids.evicted;
         if !any {
             ClOrdIdUse::Unused
         } else if checked < up_to {
@@ -142,10 +142,10 @@ impl Exchange {
     /// Resolves a ClOrdID to its order. Returns `None` if the order has ended and its final state has been
     /// evicted.
     pub(crate) fn known_order(&mut self, id: ClOrdIdRef) -> Option<KnownOrder> {
-        let present = self.cl_ord_ids.resolve(id)?;
-        Some(match self.cl_ord_ids.get(present).state {
+        let current = self.cl_ord_ids.resolve(id)?;
+        Some(match self.cl_ord_ids.get(current).state {
             ClOrdIdState::Open(slot) => KnownOrder::Open(slot),
-            ClOrdIdState::Closed(_) => KnownOrder::Closed(present),
+            ClOrdIdState::Closed(_) => KnownOrder::Closed(current),
             ClOrdIdState::Redirect(_) => unreachable!("a resolved ClOrdID is no redirect"),
         })
     }

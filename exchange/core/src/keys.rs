@@ -5,7 +5,7 @@
 //! request comes through.
 
 use crate::exchange::{CommandContext, Exchange};
-use crate::phases::refuse_extra;
+use crate::phases::reject_extra;
 use crate::registry::Registry;
 use crate::rejections::sender_of;
 use smallvec::{SmallVec, smallvec};
@@ -148,7 +148,7 @@ impl Exchange {
         });
         match created {
             Ok(key) => self.announce_key_state(key, context),
-            Err(reason) => refuse_extra(ExtraCommandKind::CreateKey, reason, context),
+            Err(reason) => reject_extra(ExtraCommandKind::CreateKey, reason, context),
         }
     }
 
@@ -173,14 +173,14 @@ impl Exchange {
     pub(crate) fn revoke_key(&mut self, command: &RevokeKey, context: &mut CommandContext<'_>) {
         match self.sessions.keys.revoke(command.key) {
             Ok(()) => self.announce_key_state(command.key, context),
-            Err(reason) => refuse_extra(ExtraCommandKind::RevokeKey, reason, context),
+            Err(reason) => reject_extra(ExtraCommandKind::RevokeKey, reason, context),
         }
     }
 
     pub(crate) fn trust_session(&mut self, command: &TrustSession, context: &mut CommandContext<'_>) {
         let TrustSession { session, token, .. } = *command;
         if self.sessions.get(session).is_none() || !self.rules.has_api_keys() {
-            return refuse_extra(ExtraCommandKind::TrustSession, RejectReason::OutOfRange, context);
+            return reject_extra(ExtraCommandKind::TrustSession, RejectReason::OutOfRange, context);
         }
         let trusted = &mut self.sessions.keys.trusted;
         match token {

@@ -254,6 +254,6 @@ mod tests {
         let none = Limits { names: 0, ..Limits::default() };
         assert_eq!(none.check(), Err(LimitsError { name: "names", asked: 0, max: MAX_NAMES }));
         let many = Limits { resting_orders: MAX_RESTING_ORDERS + 1, ..Limits::default() };
-        assert!(many.check().is_err_and(|refused| refused.name == "resting_orders"));
+        assert!(many.check().is_err_and(|rejected| rejected.name == "resting_orders"));
     }
 }

@@ -8,7 +8,7 @@ use crate::checks;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::mass_cancel::OrderScope;
-use crate::phases::refuse_extra;
+use crate::phases::reject_extra;
 use book::Slot;
 use wire::command::{Phase, Terms};
 use wire::event::{CancelReason, RejectReason, VerificationChanged};
@@ -26,7 +26,7 @@ impl Exchange {
         };
         let mut terms = match changed {
             Ok(terms) => terms,
-            Err(reason) => return refuse_extra(ExtraCommandKind::SetMarket, reason, context),
+            Err(reason) => return reject_extra(ExtraCommandKind::SetMarket, reason, context),
         };
         if terms.is_delisted {
             self.cancel_all(OrderScope::Instrument(id), context, |_| Some(CancelReason::Operator));
@@ -93,7 +93,7 @@ impl Exchange {
                 });
                 context.events.attach(AttachmentBuffer::of(&FeeTier(tier)).get());
             }
-            Err(reason) => refuse_extra(ExtraCommandKind::SetFeeTier, reason, context),
+            Err(reason) => reject_extra(ExtraCommandKind::SetFeeTier, reason, context),
         }
     }
 

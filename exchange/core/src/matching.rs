@@ -187,7 +187,7 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> SweepEnd {
         let side = if BUYS { Side::Buy } else { Side::Sell };
-        let (other, is_plain) = (market.book(side.opposite()), self.may_match_plainly(taker, market));
+        let (other, may_be_fast) = (market.book(side.opposite()), self.may_match_fast(taker, market));
         let (low, high) = self.corridor(market, side, context);
         context.corridor = Some((low, high));
         let pays_as_it_trades = Self::pays_as_it_trades(taker, market);
@@ -226,13 +226,13 @@ impl Exchange {
                     continue;
                 }
                 let qty = self.orders.shown(slot).min(wanted);
-                let plainly = if is_plain {
-                    self.match_plainly::<BUYS>(taker, slot, price, qty, market, context.events)
+                let fast_result = if may_be_fast {
+                    self.match_fast::<BUYS>(taker, slot, price, qty, market, context.events)
                 } else {
                     None
                 };
-                let stays =
-                    plainly.unwrap_or_else(|| self.execute_match(taker, slot, price, qty, market, context));
+                let stays = fast_result
+                    .unwrap_or_else(|| self.execute_match(taker, slot, price, qty, market, context));
                 if stays && self.orders.shown(slot) == Qty(0) {
                     self.replenish(slot);
                 }

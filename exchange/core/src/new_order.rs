@@ -34,13 +34,13 @@ use wire::{
 use zerocopy::TryFromBytes;
 
 /// Why a new order is rejected.
-struct Refusal {
+struct Rejection {
     reason: RejectReason,
     /// The earlier order with the same ClOrdID, or 0.
     original: OrderId,
 }
 
-impl From<RejectReason> for Refusal {
+impl From<RejectReason> for Rejection {
     fn from(reason: RejectReason) -> Self {
         Self { reason, original: OrderId(0) }
     }
@@ -82,7 +82,7 @@ impl Exchange {
         #[cfg(lockstep_planted)]
         let command = &self.read_order(command);
         let completed;
-        let (command, refusal) = if context.attachments.is_empty() {
+        let (command, rejection) = if context.attachments.is_empty() {
             (command, None)
         } else {
             completed = self.complete_order(command, context);
@@ -90,9 +90,9 @@ impl Exchange {
         };
         let terms = checks::normalize(&command.terms);
         let key = self.cl_ord_ids.key(command.session, command.cl_ord_id);
-        let admission = match self.check_new_order(command, &terms, &key, refusal, context) {
+        let admission = match self.check_new_order(command, &terms, &key, rejection, context) {
             Ok(admission) => admission,
-            Err(Refusal { reason, original }) => {
+            Err(Rejection { reason, original }) => {
                 return self.report_rejection(command, reason, original, context);
             }
         };
@@ -157,8 +157,8 @@ impl Exchange {
         order: &NewOrder,
         context: &CommandContext<'_>,
     ) -> Result<NewOrder, RejectReason> {
-        if let Some(refusal) = context.attachments.get(AttachmentKind::Refusal) {
-            let reason = RejectReason::try_read_from_prefix(refusal);
+        if let Some(rejection) = context.attachments.get(AttachmentKind::Refusal) {
+            let reason = RejectReason::try_read_from_prefix(rejection);
             return Err(reason.map_or(RejectReason::UnsupportedOrder, |(reason, _)| reason));
         }
         let Some(Amount(amount)) = context.attachments.value() else { return Ok(*order) };
@@ -206,9 +206,9 @@ impl Exchange {
         command: &NewOrder,
         terms: &Terms,
         key: &ClOrdIdKey,
-        refusal: Option<RejectReason>,
+        rejection: Option<RejectReason>,
         context: &CommandContext<'_>,
-    ) -> Result<Admission, Refusal> {
+    ) -> Result<Admission, Rejection> {
         let session = command.session;
         if !self.sessions.accept_message(session, context.sender, command.client_seq) {
             return Err(RejectReason::NotLoggedOn.into());
@@ -217,9 +217,9 @@ impl Exchange {
             return Err(RejectReason::DropCopyOnly.into());
         }
         if !self.is_unused_id(key, context.own_id()) {
-            self.refuse_used(command, context)?;
+            self.reject_used(command, context)?;
         }
-        refusal.map_or(Ok(()), Err)?;
+        rejection.map_or(Ok(()), Err)?;
         Ok(self.check_terms(session, command.account, terms, context)?)
     }
 
@@ -246,7 +246,7 @@ impl Exchange {
         if rests && self.rules.shares_order_capacity() {
             self.check_share(session, participant)?;
         }
-        let found = self.check_room(&market, number, participant, rests)?;
+        let found = self.check_capacity(&market, number, participant, rests)?;
         let opened;
         let account = if number < FIRST_ACCOUNT {
             self.accounts.account(number)
@@ -303,7 +303,7 @@ impl Exchange {
 
     /// Rejects an order whose ClOrdID was already used, or cannot be shown to be unused.
     #[cold]
-    fn refuse_used(&mut self, order: &NewOrder, context: &CommandContext<'_>) -> Result<(), Refusal> {
+    fn reject_used(&mut self, order: &NewOrder, context: &CommandContext<'_>) -> Result<(), Rejection> {
         let key = &self.cl_ord_ids.key(order.session, order.cl_ord_id);
         let original = match self.look_up(key, context.own_id()) {
             ClOrdIdUse::Unused => return Ok(()),
@@ -311,13 +311,13 @@ impl Exchange {
             ClOrdIdUse::Order(order) => self.number_of(order),
             ClOrdIdUse::Ended(order) => order,
         };
-        Err(Refusal { reason: RejectReason::DuplicateClOrdId, original })
+        Err(Rejection { reason: RejectReason::DuplicateClOrdId, original })
     }
 
     /// Checks that there is capacity for another order, its ClOrdIDs and its account's holding. Returns the
     /// holding if it already exists.
     #[inline(always)]
-    fn check_room(
+    fn check_capacity(
         &self,
         market: &MatchingTerms,
         account: AccountId,
@@ -335,7 +335,7 @@ impl Exchange {
         }
         let holding = self.accounts.find_recent_holding(account, market.id);
         if holding.is_none()
-            && !(self.accounts.has_room_for_holding() && self.has_share_of_holdings(participant))
+            && !(self.accounts.has_capacity_for_holding() && self.has_share_of_holdings(participant))
         {
             return Err(RejectReason::BookFull);
         }

@@ -35,10 +35,10 @@ impl Exchange {
         } else if self.instruments.get(instrument).is_some() {
             self.move_instrument(instrument, phase, act, context)
         } else {
-            return refuse_command(CommandKind::SetPhase, RejectReason::UnknownInstrument, context);
+            return reject_command(CommandKind::SetPhase, RejectReason::UnknownInstrument, context);
         };
         if !has_moved {
-            refuse_command(CommandKind::SetPhase, RejectReason::PhaseNotReachable, context);
+            reject_command(CommandKind::SetPhase, RejectReason::PhaseNotReachable, context);
         }
     }
 
@@ -141,13 +141,13 @@ impl Exchange {
 }
 
 /// Emits the rejection of an administrative command.
-pub(crate) fn refuse_command(kind: CommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
+pub(crate) fn reject_command(kind: CommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
     let body = wire::event::AdministrationRefused { kind: kind as u8, reason, reserved: [0; 6] };
     context.events.announce(&body);
 }
 
 /// Emits the rejection of an administrative `ExtraCommand`, a kind added in rules version 6 or later.
-pub(crate) fn refuse_extra(kind: ExtraCommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
+pub(crate) fn reject_extra(kind: ExtraCommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
     context.events.announce(&wire::event::AdministrationRefused {
         kind: kind as u8,
         reason,

@@ -4,7 +4,7 @@
 use crate::calls::RunningCall;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::{Instrument, MatchingTerms};
-use crate::phases::refuse_extra;
+use crate::phases::reject_extra;
 use wire::attachment::LastPrice;
 use wire::auction::PriceControls;
 use wire::command::{OperatorAction, Side};
@@ -124,7 +124,7 @@ impl Exchange {
             }
             Some(_) => RejectReason::OutOfRange,
         };
-        refuse_extra(ExtraCommandKind::SetReference, reason, context);
+        reject_extra(ExtraCommandKind::SetReference, reason, context);
     }
 
     /// Recomputes the last and reference prices from the remaining trades, after a trade at the price

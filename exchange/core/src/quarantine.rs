@@ -21,7 +21,7 @@ impl Exchange {
         events: &mut EventSink,
     ) {
         let from = Owner { gateway: input.source, incarnation: input.incarnation };
-        let refused =
+        let rejected =
             AdministrationRefused { kind: input.command.kind() as u8, reason: REASON, reserved: [0; 6] };
         if let Some((session, client_seq)) = sender_of(&input.command) {
             let sender = attached.value().map_or(session, |Agent(agent)| agent);
@@ -31,8 +31,8 @@ impl Exchange {
         }
         match input.command {
             // The session keeps its current owner until a later logon takes it over.
-            Command::SessionLogon(asked) => self.sessions.report(events, asked.session, &refused),
-            Command::SessionLogout(asked) => self.sessions.report(events, asked.session, &refused),
+            Command::SessionLogon(asked) => self.sessions.report(events, asked.session, &rejected),
+            Command::SessionLogout(asked) => self.sessions.report(events, asked.session, &rejected),
             // Emit `GatewayOpened` and `EpochStarted` even for a quarantined command, because gateways and
             // followers depend on them.
             Command::GatewayOpen(_) => {
@@ -52,7 +52,7 @@ impl Exchange {
             | Command::GatewayPresence(_)
             | Command::BeginNumbers(_)
             | Command::SessionMark(_) => {}
-            _ => events.announce(&refused),
+            _ => events.announce(&rejected),
         }
     }
 }

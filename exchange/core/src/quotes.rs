@@ -28,15 +28,15 @@ struct Outcome {
 }
 
 impl Exchange {
-    /// Executes a mass quote and sends its response. If `refusal` is set, rejects the mass quote instead.
+    /// Executes a mass quote and sends its response. If `rejection` is set, rejects the mass quote instead.
     pub(crate) fn mass_quote(
         &mut self,
         command: &MassQuote,
-        refusal: Option<RejectReason>,
+        rejection: Option<RejectReason>,
         context: &mut CommandContext<'_>,
     ) {
         let (session, mut outcome) = (command.session, Outcome::default());
-        let (status, reason) = match self.check_mass_quote(command, refusal, context) {
+        let (status, reason) = match self.check_mass_quote(command, rejection, context) {
             Ok(entries) => (self.execute_entries(command, entries, &mut outcome, context), 0),
             Err(reason) => (QuoteStatus::Rejected, reason as u8),
         };
@@ -67,7 +67,7 @@ impl Exchange {
     fn check_mass_quote<'e>(
         &mut self,
         command: &MassQuote,
-        refusal: Option<RejectReason>,
+        rejection: Option<RejectReason>,
         context: &CommandContext<'e>,
     ) -> Result<&'e [QuoteEntry], RejectReason> {
         if !self.sessions.accept_message(command.session, context.sender, command.client_seq) {
@@ -76,7 +76,7 @@ impl Exchange {
         if self.sessions.copies.has_any(command.session) {
             return Err(RejectReason::DropCopyOnly);
         }
-        refusal.map_or(Ok(()), Err)?;
+        rejection.map_or(Ok(()), Err)?;
         QuoteEntry::all_of(context.attachments).ok_or(RejectReason::OutOfRange)
     }
 
@@ -202,7 +202,7 @@ impl Exchange {
     ) -> Result<(), RejectReason> {
         let MassQuote { session, account, self_trade, post_only, .. } = *command;
         // Each quote consumes a ClOrdID slot, so run eviction per quote and not only per command.
-        self.forget_cl_ord_ids();
+        self.evict_cl_ord_ids();
         let accepted = context.events.outbound();
         let cl_ord_id = ClOrdId::of_quote(accepted);
         let key = self.cl_ord_ids.key(session, cl_ord_id);

@@ -5,7 +5,7 @@
 use crate::exchange::{CommandContext, Exchange};
 use crate::forgetting;
 use crate::limits::Limits;
-use crate::phases::refuse_command;
+use crate::phases::reject_command;
 use wire::command::{EngineLimit, OperatorAction, RaiseLimit};
 use wire::event::{LimitRaised, RejectReason};
 use wire::{CommandKind, SessionId};
@@ -29,7 +29,7 @@ impl Exchange {
         let mut limits = self.limits;
         limits.set(limit, value);
         if limits.check().is_err() || (value <= self.limits.get(limit) && !self.is_unused()) {
-            return refuse_command(CommandKind::RaiseLimit, RejectReason::OutOfRange, context);
+            return reject_command(CommandKind::RaiseLimit, RejectReason::OutOfRange, context);
         }
         if value < self.limits.get(limit) {
             self.begin_again_with(limits);
@@ -41,7 +41,7 @@ impl Exchange {
 
     /// Raises a limit, up to `most`, if `number` would use more than half of it. The headroom avoids the
     /// warning that operators get for a nearly full limit.
-    pub(crate) fn make_room_for(
+    pub(crate) fn ensure_capacity_for(
         &mut self,
         limit: EngineLimit,
         number: u32,
@@ -69,7 +69,7 @@ impl Exchange {
         let Ok(mut exchange) = Self::new(limits) else { return };
         (exchange.epoch, exchange.rules, exchange.day_began) = (self.epoch, self.rules, self.day_began);
         exchange.cl_ord_ids.seed(self.cl_ord_ids.seed);
-        exchange.cl_ord_ids.forgotten = self.cl_ord_ids.forgotten;
+        exchange.cl_ord_ids.evicted = self.cl_ord_ids.evicted;
         exchange.seed_ledger(self.ledger.seed);
         (exchange.proposals, exchange.customers) =
             (std::mem::take(&mut self.proposals), std::mem::take(&mut self.customers));

@@ -563,7 +563,7 @@ impl Sessions {
     }
 
     /// Frees the session's last report number, because the ledger event that used it was rolled back.
-    pub(crate) fn take_back_report(&mut self, session: SessionId) {
+    pub(crate) fn roll_back_report(&mut self, session: SessionId) {
         if let Some(entry) = self.get_mut(session) {
             entry.last_report.0 -= 1;
         }
@@ -599,7 +599,7 @@ mod tests {
 
     const ALICE: SessionId = SessionId(1);
 
-    fn life(incarnation: u32) -> Owner {
+    fn instance(incarnation: u32) -> Owner {
         Owner { gateway: NodeId(5), incarnation: Incarnation(incarnation) }
     }
 
@@ -618,39 +618,39 @@ mod tests {
     #[test]
     fn a_session_accepts_messages_only_from_the_gateway_instance_that_owns_it() {
         let mut sessions = Sessions::new(4);
-        assert!(!sessions.accept_message(ALICE, life(1), 1));
-        assert!(log_on(&mut sessions, ALICE, life(1), 1, ResetSeqNums::No));
-        assert!(sessions.accept_message(ALICE, life(1), 2));
-        assert!(!sessions.accept_message(ALICE, life(2), 3));
-        assert!(log_on(&mut sessions, ALICE, life(2), 3, ResetSeqNums::No));
-        assert!(!sessions.accept_message(ALICE, life(1), 4));
-        sessions.log_out(ALICE, life(1), 9);
+        assert!(!sessions.accept_message(ALICE, instance(1), 1));
+        assert!(log_on(&mut sessions, ALICE, instance(1), 1, ResetSeqNums::No));
+        assert!(sessions.accept_message(ALICE, instance(1), 2));
+        assert!(!sessions.accept_message(ALICE, instance(2), 3));
+        assert!(log_on(&mut sessions, ALICE, instance(2), 3, ResetSeqNums::No));
+        assert!(!sessions.accept_message(ALICE, instance(1), 4));
+        sessions.log_out(ALICE, instance(1), 9);
         assert!(
-            sessions.accept_message(ALICE, life(2), 4),
+            sessions.accept_message(ALICE, instance(2), 4),
             "a late logout of the former owner changes nothing"
         );
-        sessions.log_out(ALICE, life(2), 5);
-        assert!(!sessions.accept_message(ALICE, life(2), 5));
+        sessions.log_out(ALICE, instance(2), 5);
+        assert!(!sessions.accept_message(ALICE, instance(2), 5));
     }
 
     #[test]
     fn the_clients_message_number_continues_unless_a_logon_resets_it() {
         let mut sessions = Sessions::new(4);
-        log_on(&mut sessions, ALICE, life(1), 1, ResetSeqNums::No);
-        sessions.accept_message(ALICE, life(1), 7);
-        sessions.accept_message(ALICE, life(1), 5);
+        log_on(&mut sessions, ALICE, instance(1), 1, ResetSeqNums::No);
+        sessions.accept_message(ALICE, instance(1), 7);
+        sessions.accept_message(ALICE, instance(1), 5);
         assert_eq!(sessions.get(ALICE).map(|s| s.next_client_seq), Some(8));
-        sessions.accept_message(ALICE, life(1), u32::MAX);
+        sessions.accept_message(ALICE, instance(1), u32::MAX);
         assert_eq!(sessions.get(ALICE).map(|s| s.next_client_seq), Some(u32::MAX));
-        log_on(&mut sessions, ALICE, life(1), 1, ResetSeqNums::Yes);
+        log_on(&mut sessions, ALICE, instance(1), 1, ResetSeqNums::Yes);
         assert_eq!(sessions.get(ALICE).map(|s| s.next_client_seq), Some(2));
     }
 
     #[test]
     fn session_numbers_zero_and_above_the_limit_are_never_logged_on() {
         let mut sessions = Sessions::new(4);
-        assert!(!log_on(&mut sessions, SessionId(0), life(1), 1, ResetSeqNums::No));
-        assert!(!log_on(&mut sessions, SessionId(4), life(1), 1, ResetSeqNums::No));
-        assert!(log_on(&mut sessions, SessionId(3), life(1), 1, ResetSeqNums::No));
+        assert!(!log_on(&mut sessions, SessionId(0), instance(1), 1, ResetSeqNums::No));
+        assert!(!log_on(&mut sessions, SessionId(4), instance(1), 1, ResetSeqNums::No));
+        assert!(log_on(&mut sessions, SessionId(3), instance(1), 1, ResetSeqNums::No));
     }
 }

@@ -152,7 +152,7 @@ impl Accounts {
             self.place_balances(account, market.currencies());
         }
         if money != 0 {
-            self.withhold(
+            self.reserve_funds(
                 account,
                 if order.side == Side::Buy { market.currency } else { market.base },
                 money,
@@ -169,7 +169,7 @@ impl Accounts {
 
     /// Moves `more` from the available to the reserved balance. A negative amount releases funds.
     #[inline(always)]
-    fn withhold(&mut self, account: AccountId, currency: CurrencyId, more: i128) {
+    fn reserve_funds(&mut self, account: AccountId, currency: CurrencyId, more: i128) {
         let cash = self.cash_mut(account, currency);
         cash.available.0 -= more;
         cash.withheld.0 += more;
@@ -202,7 +202,7 @@ impl Accounts {
         if let Some(((currency, after), (_, before))) =
             order.withheld(market, to).zip(order.withheld(market, from))
         {
-            self.withhold(account, currency, after - before);
+            self.reserve_funds(account, currency, after - before);
         }
     }
 

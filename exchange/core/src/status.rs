@@ -152,7 +152,7 @@ impl Exchange {
     /// Otherwise the caller processes the request normally: it is executed if the ClOrdID is new, or rejected
     /// as a duplicate if the order's state has been evicted.
     #[cold]
-    pub(crate) fn answer_possible_resend(
+    pub(crate) fn respond_to_possible_resend(
         &mut self,
         request: &Command<'_>,
         context: &mut CommandContext<'_>,

@@ -7,7 +7,7 @@ use crate::forgetting::{ClOrdIdUse, KnownOrder};
 use crate::instruments::Instrument;
 use crate::mass_cancel::OrderScope;
 use crate::orders::Order;
-use crate::phases::refuse_command;
+use crate::phases::reject_command;
 use wire::command::{
     CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification, Trading,
     Verification,
@@ -35,10 +35,10 @@ impl Exchange {
         let slot = match used {
             ClOrdIdUse::Order(KnownOrder::Open(slot)) => slot,
             ClOrdIdUse::Order(KnownOrder::Closed(_)) | ClOrdIdUse::Ended(_) => {
-                return refuse_command(CommandKind::CancelFor, RejectReason::TooLate, context);
+                return reject_command(CommandKind::CancelFor, RejectReason::TooLate, context);
             }
             ClOrdIdUse::Unused | ClOrdIdUse::Unchecked => {
-                return refuse_command(CommandKind::CancelFor, RejectReason::UnknownOrder, context);
+                return reject_command(CommandKind::CancelFor, RejectReason::UnknownOrder, context);
             }
         };
         self.cancel_resting(slot, CancelReason::Operator, ClOrdId::default(), context);
@@ -69,7 +69,7 @@ impl Exchange {
         let SetTrading { participant, trading, act, .. } = *command;
         match self.accounts.participant_mut(participant) {
             Ok(found) => found.trading = trading,
-            Err(reason) => return refuse_command(CommandKind::SetTrading, reason, context),
+            Err(reason) => return reject_command(CommandKind::SetTrading, reason, context),
         }
         if trading == Trading::Stopped {
             self.cancel_orders_of(participant, CancelReason::ParticipantStopped, context);
@@ -81,7 +81,7 @@ impl Exchange {
         let SetVerification { participant, verification, act, .. } = *command;
         match self.accounts.participant_mut(participant) {
             Ok(found) => found.verification = verification,
-            Err(reason) => return refuse_command(CommandKind::SetVerification, reason, context),
+            Err(reason) => return reject_command(CommandKind::SetVerification, reason, context),
         }
         if verification == Verification::Suspended {
             self.cancel_orders_of(participant, CancelReason::ParticipantStopped, context);
@@ -144,7 +144,7 @@ impl Exchange {
         let may_be_halted = self.rules.halts_outlast_the_calendar();
         let is_halted = |found: &Instrument| may_be_halted && found.market.phase == Phase::Halted;
         if self.instruments.iter().any(|found| found.market.phase != Phase::Closed && !is_halted(found)) {
-            return refuse_command(CommandKind::EndDay, RejectReason::MarketNotClosed, context);
+            return reject_command(CommandKind::EndDay, RejectReason::MarketNotClosed, context);
         }
         for id in self.instruments.numbers() {
             if self.instruments.get(id).is_some_and(is_halted) {
@@ -166,7 +166,7 @@ impl Exchange {
         }
         self.cl_ord_ids.end_day();
         if self.rules.forgets_old_ids() {
-            self.begin_forgetting(context.seq);
+            self.begin_eviction(context.seq);
         }
         context.events.announce(&DayEnded { act: command.act });
         if self.rules.announces_trading_days() {

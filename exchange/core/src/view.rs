@@ -293,8 +293,8 @@ impl Exchange {
     /// to tell whether an unknown ClOrdID was used today. `None` if nothing has been evicted.
     #[must_use]
     pub fn names_forgotten(&self) -> Option<Seq> {
-        let forgotten = self.cl_ord_ids.forgotten;
-        forgotten.any.then_some(forgotten.up_to)
+        let evicted = self.cl_ord_ids.evicted;
+        evicted.any.then_some(evicted.up_to)
     }
 
     /// Checks the consistency of the whole state. Takes time in proportion to its size: for tests and

@@ -249,7 +249,7 @@ impl LedgerAccounts {
         first != currency
             && first != CurrencyId(0)
             && self.cash(account, currency).is_none()
-            && !self.places.has_room(found.terms.terms().participant)
+            && !self.places.has_capacity(found.terms.terms().participant)
     }
 
     /// An existing account's balance in this currency, created on first use.

@@ -71,7 +71,7 @@ impl<'a> Request<'a> {
 /// Why a request is rejected, and which leg is at fault. In a simple transfer, the debit account is leg 1 and
 /// the credit account is leg 2.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Refusal {
+pub(super) struct Rejection {
     pub(super) reason: RejectReason,
     pub(super) detail: Option<RefusalDetail>,
     /// The leg at fault, counted from 1; 0 if the rejection concerns the whole request.
@@ -82,13 +82,13 @@ pub(super) struct Refusal {
     pub(super) first: Seq,
 }
 
-impl From<RejectReason> for Refusal {
+impl From<RejectReason> for Rejection {
     fn from(reason: RejectReason) -> Self {
         Self { reason, detail: None, leg: 0, moved_to: AccountId(0), first: Seq(0) }
     }
 }
 
-impl From<RefusalDetail> for Refusal {
+impl From<RefusalDetail> for Rejection {
     fn from(detail: RefusalDetail) -> Self {
         let reason = match detail {
             RefusalDetail::NoCreditRight | RefusalDetail::KeyNotPermitted => RejectReason::NotPermitted,
@@ -104,11 +104,11 @@ impl From<RefusalDetail> for Refusal {
 }
 
 /// Returns a `map_err` adapter that attributes a rejection to this leg.
-pub(super) fn of_leg<R: Into<Refusal>>(leg: u8) -> impl Fn(R) -> Refusal {
-    move |refusal| Refusal { leg, ..refusal.into() }
+pub(super) fn of_leg<R: Into<Rejection>>(leg: u8) -> impl Fn(R) -> Rejection {
+    move |rejection| Rejection { leg, ..rejection.into() }
 }
 
-impl Refusal {
+impl Rejection {
     /// Whether this rejection, raised by the operation's own checks, consumes the idempotency key. If not,
     /// the client may retry with the same key.
     pub(super) fn is_final(self) -> bool {
@@ -135,12 +135,12 @@ impl Refusal {
     /// referred to the same cluster.
     pub(super) fn to_remember(self) -> (Money, Outcome) {
         let Self { reason, detail, leg, moved_to, .. } = self;
-        (Money(moved_to.0.into()), Outcome::Refused { reason, leg, detail })
+        (Money(moved_to.0.into()), Outcome::Rejected { reason, leg, detail })
     }
 
     /// Decodes the rejection stored with an idempotency key. Returns `None` if the request was executed.
     pub(super) fn remembered(used: &UsedId) -> Option<Self> {
-        let Outcome::Refused { reason, leg, detail } = used.outcome else { return None };
+        let Outcome::Rejected { reason, leg, detail } = used.outcome else { return None };
         let moved_to = AccountId(u32::try_from(used.amount.0).unwrap_or(0));
         Some(Self { reason, detail, leg, moved_to, first: used.first })
     }
@@ -148,7 +148,7 @@ impl Refusal {
 
 /// The kind of response, which determines the attachments that it echoes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Answer {
+pub(super) enum Response {
     /// The first event of a request that is executed.
     Executed,
     /// The event for the second or a later leg of a multi-leg transfer.
@@ -192,10 +192,16 @@ impl Exchange {
 
     /// Builds the `Step` that ties a response to its operation, as if the request were not part of a chain.
     /// `receiver` is the credit account whose balance the event shows alongside the payer's.
-    pub(super) fn step_of(&self, request: &Request<'_>, answer: Answer, receiver: Option<AccountId>) -> Step {
+    pub(super) fn step_of(
+        &self,
+        request: &Request<'_>,
+        response: Response,
+        receiver: Option<AccountId>,
+    ) -> Step {
         let Request { sender, fingerprint, number, .. } = *request;
         let receiver = receiver.and_then(|account| self.accounts.terms(account));
-        let mut flags = if answer == (Answer::NotExecuted { uses_id: false }) { 0 } else { Step::USES_ID };
+        let mut flags =
+            if response == (Response::NotExecuted { uses_id: false }) { 0 } else { Step::USES_ID };
         if receiver.is_some_and(|terms| terms.participant == sender.participant) {
             flags |= Step::OWN_CREDIT;
         }
@@ -204,26 +210,26 @@ impl Exchange {
 
     /// Sends the response to a request, with its echoed attachments and its `Step`; see
     /// [`Exchange::step_of`].
-    pub(super) fn answer_request<B: EventBody>(
+    pub(super) fn respond<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
         request: &Request<'_>,
-        answer: Answer,
+        response: Response,
         receiver: Option<AccountId>,
         body: &B,
         details: impl FnOnce(&mut AttachmentBuffer),
     ) {
         let Request { sender, start, operation, .. } = *request;
         let back = u16::try_from(context.events.outbound().0 - start.0).expect("a batch has few events");
-        let step = Step { back, ..self.step_of(request, answer, receiver) };
+        let step = Step { back, ..self.step_of(request, response, receiver) };
         let (history, returned) = (self.ledger.settings.history, context.attachments.returned());
         self.report_detailed(context, sender.session, body, |attached| {
             attached.set(returned);
             if !operation.attachments.is_empty() {
-                let kinds: &[_] = match answer {
-                    Answer::Executed => &RETURNED,
-                    Answer::NotExecuted { .. } => &RETURNED[1..],
-                    Answer::Further => &RETURNED[RETURNED.len() - 1..],
+                let kinds: &[_] = match response {
+                    Response::Executed => &RETURNED,
+                    Response::NotExecuted { .. } => &RETURNED[1..],
+                    Response::Further => &RETURNED[RETURNED.len() - 1..],
                 };
                 for kind in kinds {
                     attached.add_bytes(*kind, operation.attachments.get(*kind).unwrap_or_default());
@@ -240,25 +246,25 @@ impl Exchange {
         });
     }
 
-    pub(super) fn refuse(
+    pub(super) fn reject_operation(
         &mut self,
         request: &Request<'_>,
-        refusal: Refusal,
+        rejection: Rejection,
         uses_id: bool,
         context: &mut CommandContext<'_>,
     ) {
-        let Refusal { reason, detail, leg, moved_to, first } = refusal;
+        let Rejection { reason, detail, leg, moved_to, first } = rejection;
         let (id, kind) = (request.id(), request.operation.action.kind() as u8);
         let reserved = detail.map_or(0, |detail| detail as u8);
         let body = TransferRejected { id, kind, reason, leg, reserved, first };
-        let answer = Answer::NotExecuted { uses_id };
+        let response = Response::NotExecuted { uses_id };
         match self.accounts.opened.name(moved_to) {
             Some(extension) => {
-                self.answer_request(context, request, answer, None, &Extended { body, extension }, |_| {});
+                self.respond(context, request, response, None, &Extended { body, extension }, |_| {});
             }
             None => {
                 let names_hold = reason == RejectReason::UnknownHold && self.rules.names_unknown_holds();
-                self.answer_request(context, request, answer, None, &body, |attached| {
+                self.respond(context, request, response, None, &body, |attached| {
                     if names_hold && uses_id && detail.is_none() {
                         add_action(attached, request.operation.action);
                     }
@@ -277,7 +283,7 @@ impl Exchange {
         };
         let amount = if amount == Money(0) { Money(received()) } else { amount };
         let body = TransferRepeated { id, kind: kind as u8, reserved: [0; 3], amount, first };
-        self.answer_request(context, request, Answer::NotExecuted { uses_id: false }, None, &body, |_| {});
+        self.respond(context, request, Response::NotExecuted { uses_id: false }, None, &body, |_| {});
     }
 }
 

@@ -87,7 +87,7 @@ impl Exchange {
     pub(super) fn undo_chain(&mut self, savepoint: Savepoint, context: &mut CommandContext<'_>) {
         self.ledger.scratch.is_in_chain = false;
         self.ledger.scratch.received.clear();
-        context.events.roll_back(savepoint, |session| self.sessions.take_back_report(session));
+        context.events.roll_back(savepoint, |session| self.sessions.roll_back_report(session));
         while let Some(undo) = self.ledger.scratch.undo.pop() {
             match undo {
                 Undo::Cash(account, currency, cash) => *self.accounts.cash_mut(account, currency) = cash,

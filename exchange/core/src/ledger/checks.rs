@@ -1,7 +1,7 @@
 //! Checks whether an account may pay or receive an amount (docs/internals/ledger.md, section 3). The checks
 //! only read, so an operation can run all of them before it changes anything.
 
-use super::answers::{Refusal, Request, of_leg};
+use super::answers::{Rejection, Request, of_leg};
 use crate::exchange::Exchange;
 use crate::limits::MAX_MONEY;
 use wire::batch::{Action, LedgerRights, NO_HIGHEST, NO_LOWEST, RefusalDetail};
@@ -30,7 +30,7 @@ impl Exchange {
 
     /// Finds and checks the debit account. It must belong to the requesting participant, unless that
     /// participant is a custodian. If the account has moved, the rejection identifies its new cluster.
-    pub(super) fn find_payer(&self, name: &AccountName, request: &Request<'_>) -> Result<Payer, Refusal> {
+    pub(super) fn find_payer(&self, name: &AccountName, request: &Request<'_>) -> Result<Payer, Rejection> {
         let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
         let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
         let is_foreign = terms.participant != request.participant;
@@ -42,7 +42,7 @@ impl Exchange {
             return Ok(Payer { account, overdraft: terms.overdraft, is_forced, is_foreign });
         }
         Err(match self.ledger.moved.get(&account) {
-            Some(&moved_to) => Refusal { moved_to, ..RejectReason::AccountMoved.into() },
+            Some(&moved_to) => Rejection { moved_to, ..RejectReason::AccountMoved.into() },
             None => RejectReason::AccountStatus.into(),
         })
     }
@@ -50,7 +50,7 @@ impl Exchange {
     /// Checks that a request may debit another participant's account. Even a custodian may not debit an
     /// account with an overdraft, such as a clearing or transit account.
     #[cold]
-    fn check_custody(&self, overdraft: Overdraft, request: &Request<'_>) -> Result<(), Refusal> {
+    fn check_custody(&self, overdraft: Overdraft, request: &Request<'_>) -> Result<(), Rejection> {
         let is_plain = !matches!(request.operation.action, Action::Remit(_)) && request.rebook.is_none();
         let is_custodian = self.ledger.settings.has_right(request.participant, LedgerRights::CUSTODY);
         if !is_custodian || !is_plain || overdraft == Overdraft::Allowed {
@@ -63,7 +63,11 @@ impl Exchange {
     }
 
     /// Finds and checks the credit account of a transfer.
-    pub(super) fn find_payee(&self, name: &AccountName, request: &Request<'_>) -> Result<AccountId, Refusal> {
+    pub(super) fn find_payee(
+        &self,
+        name: &AccountName,
+        request: &Request<'_>,
+    ) -> Result<AccountId, Rejection> {
         let (account, terms) = self.find_receiver(name, request)?;
         if terms.participant != request.participant && !request.sender.scopes.includes(Scopes::WITHDRAW) {
             return Err(RefusalDetail::KeyNotPermitted.into());
@@ -153,7 +157,7 @@ impl Exchange {
 
     /// Checks that each account has a balance slot for this currency, or can get one.
     #[inline]
-    pub(super) fn check_places(&self, accounts: &[AccountId], currency: CurrencyId) -> Result<(), Refusal> {
+    pub(super) fn check_places(&self, accounts: &[AccountId], currency: CurrencyId) -> Result<(), Rejection> {
         for (at, account) in accounts.iter().enumerate() {
             if self.accounts.opened.lacks_place(*account, currency) {
                 return Err(of_leg(at as u8 + 1)(RejectReason::BookFull));

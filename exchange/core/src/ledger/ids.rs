@@ -24,7 +24,7 @@ pub(crate) enum Outcome {
     /// The request was executed.
     Executed,
     /// The request was rejected, and a retry gets the same rejection.
-    Refused {
+    Rejected {
         reason: RejectReason,
         /// The rejected leg, counted from 1; 0 if the rejection concerns the whole request.
         leg: u8,
@@ -62,7 +62,7 @@ impl UsedId {
             let reason = RejectReason::try_read_from_bytes(&[reason]).ok()?;
             (
                 Money(0),
-                Outcome::Refused { reason, leg, detail: RefusalDetail::try_read_from_bytes(&[detail]).ok() },
+                Outcome::Rejected { reason, leg, detail: RefusalDetail::try_read_from_bytes(&[detail]).ok() },
             )
         };
         Some(Self { amount, first, fields, participant, id, kind: ActionKind::of(kind)?, outcome })
@@ -81,7 +81,7 @@ pub(crate) struct RequestIds {
     index: GrowingIndex,
     /// The eviction watermark: the sequence number of the latest command whose key was evicted; 0 if none
     /// was.
-    pub(crate) forgotten: Seq,
+    pub(crate) evicted: Seq,
 }
 
 impl RequestIds {
@@ -91,7 +91,7 @@ impl RequestIds {
             oldest: 0,
             limit: limit as usize,
             index: GrowingIndex::new(),
-            forgotten: Seq(0),
+            evicted: Seq(0),
         }
     }
 
@@ -135,7 +135,7 @@ impl RequestIds {
         {
             // A key recalled from a gateway is older than its neighbours in the queue, and must not move the
             // watermark back.
-            self.forgotten = self.forgotten.max(first);
+            self.evicted = self.evicted.max(first);
             self.oldest = self.oldest.wrapping_add(1);
             if let Some(soon) = self.ids.get(PREFETCHED_IDS) {
                 prefetch(std::slice::from_ref(soon), 0);
@@ -205,7 +205,7 @@ mod tests {
             }
             ids.insert(hash(&used(number)), used(number), hash);
         }
-        assert_eq!((ids.forgotten, ids.len()), (Seq(21), 9));
+        assert_eq!((ids.evicted, ids.len()), (Seq(21), 9));
         assert!((22..=30).all(|known| ids.find(hash(&used(known)), ParticipantId(1), &id(known)).is_some()));
     }
 
@@ -215,7 +215,7 @@ mod tests {
         for number in 1..=1_000 {
             ids.insert(hash(&used(number)), used(number), hash);
             let oldest = number.saturating_sub(49).max(1);
-            assert_eq!(ids.forgotten, Seq(oldest - 1));
+            assert_eq!(ids.evicted, Seq(oldest - 1));
             assert!(ids.iter().map(|used| used.first.0).eq(oldest..=number));
             for known in [oldest, number] {
                 let found = ids.find(hash(&used(known)), ParticipantId(1), &id(known));

@@ -4,7 +4,7 @@
 //! event there that this cluster's books depend on. A cluster that is restored continues under a new history
 //! id. Cross-cluster operations that do not match the link are rejected, so lost history cannot go unnoticed.
 
-use super::answers::{Refusal, Request};
+use super::answers::{Rejection, Request};
 use crate::exchange::{CommandContext, Exchange};
 use wire::batch::{HistoryId, LedgerRights, Link, LinkState, Partner, RefusalDetail};
 use wire::event::RejectReason;
@@ -53,7 +53,7 @@ impl Exchange {
 
     /// Checks that a cross-cluster operation is based on the linked history of the other cluster, or belongs
     /// to the repair in progress.
-    pub(super) fn check_partner(&self, request: &Request<'_>) -> Result<(), Refusal> {
+    pub(super) fn check_partner(&self, request: &Request<'_>) -> Result<(), Rejection> {
         let partner = request.operation.attachments.value::<Partner>();
         let is_repair = partner.is_some_and(|partner| partner.relies_on.is_in_repair());
         if request.rebook.is_some() && !is_repair {
@@ -88,7 +88,7 @@ impl Exchange {
         &Link { via, expected, next, .. }: &Link,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (account, link) = self.find_link(&via, request)?;
         // To start a repair, compare only the repair number. Live transfers keep advancing `link.event`, so a
         // full compare-and-swap might never succeed.
@@ -97,7 +97,7 @@ impl Exchange {
             return Err(RefusalDetail::LinkChanged.into());
         }
         self.ledger.settings.links.insert(account, next);
-        self.answer_change(account, request, context);
+        self.respond_to_change(account, request, context);
         Ok(())
     }
 }

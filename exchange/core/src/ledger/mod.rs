@@ -128,8 +128,8 @@ impl Ledger {
     /// range are ignored, because the engine's own table is authoritative there.
     pub(crate) fn recall(&mut self, ids: &[wire::batch::RecalledId]) {
         for used in ids.iter().filter_map(UsedId::recalled) {
-            let is_forgotten = (Seq(1)..=self.ids.forgotten).contains(&used.first);
-            if is_forgotten && self.find_id(used.participant, &used.id).is_none() {
+            let is_evicted = (Seq(1)..=self.ids.evicted).contains(&used.first);
+            if is_evicted && self.find_id(used.participant, &used.id).is_none() {
                 self.use_id(used);
             }
         }

@@ -10,7 +10,7 @@ use super::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind};
 use crate::accounts::Cash;
 use crate::exchange::{CommandContext, Exchange};
 use crate::expiry::Timer;
-use crate::phases::refuse_command;
+use crate::phases::reject_command;
 use wire::batch::{ForwardStep, Label, Operation, Origin, REQUEST_ATTACHMENTS};
 use wire::command::{AccountStatus, MoveAccount, Overdraft};
 use wire::event::{AccountMoved, MoneySent, RejectReason};
@@ -36,7 +36,7 @@ impl Exchange {
         let account = self.named_account(account, context);
         let (participant, via) = match self.check_move(account, &via) {
             Ok(checked) => checked,
-            Err(reason) => return refuse_command(CommandKind::MoveAccount, reason, context),
+            Err(reason) => return reject_command(CommandKind::MoveAccount, reason, context),
         };
         let (status, overdraft) = (AccountStatus::ReceiveOnly, Overdraft::Refused);
         self.change_account_terms(account, AccountTerms { participant, status, overdraft });
@@ -161,9 +161,9 @@ impl Exchange {
         }
         let owner = self.accounts.opened.terms(account).zip(self.accounts.opened.name(account));
         let (AccountTerms { participant, .. }, credit) = owner.expect("only accounts of the ledger move");
-        let has_room = self.ledger.holds.shares().has_room(participant)
+        let has_capacity = self.ledger.holds.shares().has_capacity(participant)
             && !self.accounts.opened.lacks_place(via, currency);
-        if !has_room || !self.takes_for_cluster(via) {
+        if !has_capacity || !self.takes_for_cluster(via) {
             return false;
         }
         let unsent = if self.rules.derives_forwarded_ids() {

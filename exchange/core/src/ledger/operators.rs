@@ -4,7 +4,7 @@ use super::moved_accounts::Received;
 use super::{AccountTerms, FIRST_ACCOUNT};
 use crate::accounts::Cash;
 use crate::exchange::{CommandContext, Exchange};
-use crate::phases::{refuse_command, refuse_extra};
+use crate::phases::{reject_command, reject_extra};
 use twox_hash::XxHash3_64;
 use wire::batch::{ForwardStep, Label, LedgerRights, MovementId, NamedAccount, Origin};
 use wire::command::{AccountStatus, MoveMoney, OperatorAction, Overdraft, SetAccountStatus, Transfer};
@@ -50,7 +50,7 @@ impl Exchange {
         };
         let Cash { available, withheld } = match done {
             Ok(cash) => cash,
-            Err(reason) => return refuse_command(CommandKind::MoveMoney, reason, context),
+            Err(reason) => return reject_command(CommandKind::MoveMoney, reason, context),
         };
         self.ledger.settings.movements.extend(id.map(|id| (id.id, fields)));
         let string = id.and_then(|id| context.attachments.attached_string(id.id));
@@ -92,7 +92,7 @@ impl Exchange {
                 return self.report_detailed(context, SessionId(0), &body, |attached| attached.add(&rights));
             }
         };
-        refuse_extra(ExtraCommandKind::SetLedgerRights, reason, context);
+        reject_extra(ExtraCommandKind::SetLedgerRights, reason, context);
     }
 
     /// Changes an account's status. Closing is permanent.
@@ -103,7 +103,7 @@ impl Exchange {
     ) {
         let SetAccountStatus { account, status, overdraft, act, .. } = *command;
         let account = self.named_account(account, context);
-        let refused = match self.accounts.terms(account) {
+        let rejected = match self.accounts.terms(account) {
             None => Some(RejectReason::UnknownAccount),
             Some(terms) if terms.status == AccountStatus::Closed => Some(RejectReason::AccountStatus),
             Some(_) if status == AccountStatus::Closed && self.is_in_use(account) => {
@@ -116,8 +116,8 @@ impl Exchange {
                 None
             }
         };
-        match refused {
-            Some(reason) => refuse_command(CommandKind::SetAccountStatus, reason, context),
+        match rejected {
+            Some(reason) => reject_command(CommandKind::SetAccountStatus, reason, context),
             None => context.events.announce(&AccountStatusChanged {
                 account,
                 status,

@@ -1,7 +1,7 @@
 //! Self-service API keys: a customer creates and revokes keys using a key that has the `KEYS` scope. These
 //! requests are ledger operations, which makes them idempotent.
 
-use super::answers::{Refusal, Request};
+use super::answers::{Rejection, Request};
 use crate::exchange::{CommandContext, Exchange};
 use crate::keys::Key;
 use wire::batch::{AddKey, RefusalDetail, RemoveKey};
@@ -24,7 +24,7 @@ impl Exchange {
         &AddKey { scopes, expires, token, .. }: &AddKey,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let own = self.sending_key(request)?.state;
         let lasts_longer = { own.expires } != Nanos(0) && (expires == Nanos(0) || expires > { own.expires });
         if lasts_longer || !own.scopes.includes(scopes) {
@@ -50,7 +50,7 @@ impl Exchange {
             self.sessions.keys.created.insert(participant, (since, created + 1));
             self.sessions.keys.unlist_revoked(participant, |key| self.session_orders.count(key) > 0);
         }
-        self.answer_change(AccountId(0), request, context);
+        self.respond_to_change(AccountId(0), request, context);
         self.announce_key_state(key, context);
         Ok(())
     }
@@ -60,12 +60,12 @@ impl Exchange {
         &RemoveKey { key, .. }: &RemoveKey,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         self.sending_key(request)?;
         let found = self.sessions.keys.get(key).filter(|found| found.participant == request.participant);
         found.ok_or(RejectReason::OutOfRange)?;
         self.sessions.keys.revoke(key)?;
-        self.answer_change(AccountId(0), request, context);
+        self.respond_to_change(AccountId(0), request, context);
         self.announce_key_state(key, context);
         Ok(())
     }

@@ -23,8 +23,8 @@ pub(super) struct Found {
 impl Exchange {
     /// Whether a sender that has passed the session checks may use the fast path.
     #[inline]
-    pub(super) fn may_transfer_plainly(&self, sender: Sender, context: &CommandContext<'_>) -> bool {
-        self.uses_plain_path()
+    pub(super) fn may_transfer_fast(&self, sender: Sender, context: &CommandContext<'_>) -> bool {
+        self.uses_fast_path()
             && self.sessions.is_near(sender.session)
             && self.sessions.acts_for_none()
             && self.check_participant(sender.participant).is_ok()
@@ -34,7 +34,7 @@ impl Exchange {
     /// Executes a transfer on the fast path, or returns `None` with nothing changed. `number` is the
     /// operation's 1-based position in the batch.
     #[inline(never)]
-    pub(super) fn transfer_plainly(
+    pub(super) fn transfer_fast(
         &mut self,
         sender: &Sender,
         operation: &Operation<'_>,
@@ -49,7 +49,7 @@ impl Exchange {
         require!((Money(1)..=MAX_MONEY).contains(&amount) && self.check_currency(currency).is_ok());
         require!(!transfer.id.is_empty() && !transfer.id.is_forwarded());
         require!(self.ledger.is_unused_id(found.id_hash, participant, &transfer.id));
-        require!(self.check_forgotten_id(sender.session, operation.check, context).is_ok());
+        require!(self.check_evicted_id(sender.session, operation.check, context).is_ok());
         let opened = &self.accounts.opened;
         let (debit, payer) = opened.with_terms(found.accounts[0], &transfer.debit)?;
         let (credit, payee) = opened.with_terms(found.accounts[1], &transfer.credit)?;

@@ -8,7 +8,7 @@
 //! succeed later. A rejection during admission or for lack of capacity leaves them unused. The engine keeps
 //! only recent keys, and relies on the gateway's on-disk index for evicted ones.
 
-use super::answers::{Refusal, Request, Sender};
+use super::answers::{Rejection, Request, Sender};
 use super::{Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
 use smallvec::SmallVec;
@@ -35,7 +35,7 @@ trait Chain<'a>: Iterator<Item = Request<'a>> + Clone {}
 impl<'a, C: Iterator<Item = Request<'a>> + Clone> Chain<'a> for C {}
 
 /// The request that made a chain fail, as its 1-based position in the batch, and the rejection.
-type Fault = (u8, Refusal);
+type Fault = (u8, Rejection);
 
 impl Exchange {
     /// Executes a command that carries a single ledger request.
@@ -82,19 +82,19 @@ impl Exchange {
         check: Option<LedgerIdCheck>,
         context: &mut CommandContext<'_>,
     ) {
-        let (sender, refused) = self.admit_sender(session, client_seq, 0, context);
+        let (sender, rejected) = self.admit_sender(session, client_seq, 0, context);
         let operation = Operation { check: check.unwrap_or(operation.check), ..operation };
         if let Action::Transfer(transfer) = operation.action
-            && refused.is_none()
-            && self.may_transfer_plainly(sender, context)
+            && rejected.is_none()
+            && self.may_transfer_fast(sender, context)
         {
             let found = self.ledger.find_transfer(&self.accounts.opened, sender.participant, transfer);
-            if self.transfer_plainly(&sender, &operation, 1, &found, context).is_some() {
+            if self.transfer_fast(&sender, &operation, 1, &found, context).is_some() {
                 return;
             }
         }
         let request = Request::new(sender, operation, fingerprint(), 1, context.events.outbound());
-        self.execute_chain(&Some(request).into_iter(), refused.map(Refusal::from), false, context);
+        self.execute_chain(&Some(request).into_iter(), rejected.map(Rejection::from), false, context);
         self.drop_unused_strings();
     }
 
@@ -109,47 +109,47 @@ impl Exchange {
         let LedgerBatch { session, client_seq, token } = *batch;
         // The sequencer does not accept malformed batches from gateways, so no response is needed here.
         let Ok(operations) = Operations::of(context.attachments) else { return };
-        let (sender, refused) = self.admit_sender(session, client_seq, token, context);
+        let (sender, rejected) = self.admit_sender(session, client_seq, token, context);
         let attached = context.attachments;
         let is_compact = attached.value::<CompactEvents>().is_some() && attached.returned().is_empty();
         let sender = Sender { is_compact, ..sender };
-        let refused = if is_quarantined { Some(RejectReason::Quarantined) } else { refused };
+        let rejected = if is_quarantined { Some(RejectReason::Quarantined) } else { rejected };
         // Decode the operations once, because the checks iterate over each chain several times.
         let (encoded, mut operations) = (operations, SmallVec::<[Operation<'_>; MAX_OPERATIONS]>::new());
         operations.extend(encoded.iter());
         let mut found = SmallVec::new();
         self.ledger.prefetch_batch(&self.accounts.opened, sender.participant, &operations, &mut found);
-        let may_be_plain = refused.is_none() && self.may_transfer_plainly(sender, context);
+        let may_be_fast = rejected.is_none() && self.may_transfer_fast(sender, context);
         let in_order = attached.value::<InOrder>().filter(|_| self.rules.keeps_order_of_operations());
         let mut is_stopped = in_order.is_some()
             && self.ledger.settings.passed_batches.get(&session) != Some(&token.wrapping_sub(1));
         let mut before = 0;
         for chain in operations.split_inclusive(|operation| !operation.is_linked) {
             is_stopped = is_stopped && in_order.is_some_and(|in_order| in_order.follows(before, &chain[0]));
-            if may_be_plain
+            if may_be_fast
                 && !is_stopped
                 && self
-                    .transfer_plainly(&sender, &chain[0], before + 1, &found[usize::from(before)], context)
+                    .transfer_fast(&sender, &chain[0], before + 1, &found[usize::from(before)], context)
                     .is_some()
             {
                 before += 1;
                 continue;
             }
-            let (sender, refused) = if chain.iter().any(|operation| operation.acts_for().is_some()) {
-                self.admit_key(sender, refused, chain, context.timestamp)
+            let (sender, rejected) = if chain.iter().any(|operation| operation.acts_for().is_some()) {
+                self.admit_key(sender, rejected, chain, context.timestamp)
             } else {
-                (sender, refused.map(Refusal::from))
+                (sender, rejected.map(Rejection::from))
             };
             let (fingerprints, start) = (Fingerprints::of(chain.iter().copied()), context.events.outbound());
             let mut requests = (0..).zip(chain).map(move |(at, operation): (u8, _)| {
                 Request::new(sender, *operation, fingerprints.at(at.into()), before + at + 1, start)
             });
-            let refusal = if chain.len() == 1 {
-                self.execute_chain(&requests.next().into_iter(), refused, is_stopped, context)
+            let rejection = if chain.len() == 1 {
+                self.execute_chain(&requests.next().into_iter(), rejected, is_stopped, context)
             } else {
-                self.execute_chain(&requests, refused, is_stopped, context)
+                self.execute_chain(&requests, rejected, is_stopped, context)
             };
-            is_stopped |= refusal.is_some_and(Refusal::is_temporary);
+            is_stopped |= rejection.is_some_and(Rejection::is_temporary);
             self.sessions.act_for(None);
             before += chain.len() as u8;
         }
@@ -170,7 +170,7 @@ impl Exchange {
     ) -> (Sender, Option<RejectReason>) {
         self.ledger.begin_request(context.seq);
         let participant = self.sessions.participant(session);
-        let refused = if !self.sessions.accept_message(session, context.sender, client_seq) {
+        let rejected = if !self.sessions.accept_message(session, context.sender, client_seq) {
             Some(RejectReason::NotLoggedOn)
         } else if self.sessions.copies.has_any(session) {
             Some(RejectReason::DropCopyOnly)
@@ -179,7 +179,7 @@ impl Exchange {
         } else {
             None
         };
-        (Sender { session, participant, token, scopes: Scopes::ALL, is_compact: false }, refused)
+        (Sender { session, participant, token, scopes: Scopes::ALL, is_compact: false }, rejected)
     }
 
     /// Authorises a chain that an agent session sends on behalf of an API key, and returns the key as the
@@ -187,12 +187,12 @@ impl Exchange {
     fn admit_key(
         &mut self,
         agent: Sender,
-        refused: Option<RejectReason>,
+        rejected: Option<RejectReason>,
         chain: &[Operation<'_>],
         now: Nanos,
-    ) -> (Sender, Option<Refusal>) {
+    ) -> (Sender, Option<Rejection>) {
         // An agent needs no participant of its own.
-        if let Some(reason) = refused.filter(|reason| *reason != RejectReason::UnknownParticipant) {
+        if let Some(reason) = rejected.filter(|reason| *reason != RejectReason::UnknownParticipant) {
             return (agent, Some(reason.into()));
         }
         let first = chain[0].acts_for();
@@ -220,16 +220,16 @@ impl Exchange {
     fn execute_chain<'a>(
         &mut self,
         chain: &impl Chain<'a>,
-        refused: Option<Refusal>,
+        rejected: Option<Rejection>,
         is_stopped: bool,
         context: &mut CommandContext<'_>,
-    ) -> Option<Refusal> {
-        if let Some(refusal) = refused {
-            chain.clone().for_each(|request| self.refuse(&request, refusal, false, context));
-            return refused;
+    ) -> Option<Rejection> {
+        if let Some(rejection) = rejected {
+            chain.clone().for_each(|request| self.reject_operation(&request, rejection, false, context));
+            return rejected;
         }
         let admitted = match self.check_form(chain) {
-            Ok(()) if self.answer_again(chain, context) => return None,
+            Ok(()) if self.respond_to_retry(chain, context) => return None,
             form => form.and_then(|()| self.admit_chain(chain, is_stopped, context)),
         };
         let (fault, is_final) = match admitted {
@@ -238,7 +238,7 @@ impl Exchange {
                 self.execute_new_chain(chain, context).err().map(|fault| (fault, fault.1.is_final()))?
             }
         };
-        self.refuse_chain(chain, fault, is_final, context);
+        self.reject_chain(chain, fault, is_final, context);
         Some(fault.1)
     }
 
@@ -248,7 +248,7 @@ impl Exchange {
         let mut rest = chain.clone();
         let mut is_first = true;
         while let Some(request) = rest.next() {
-            let at_fault = |refusal: Refusal| (request.number, refusal);
+            let at_fault = |rejection: Rejection| (request.number, rejection);
             let operation = &request.operation;
             if !self.is_usable_id(&request) {
                 return Err(at_fault(RejectReason::OutOfRange.into()));
@@ -283,30 +283,30 @@ impl Exchange {
 
     /// Responds to a chain that contains a stored idempotency key. An identical retry gets the original
     /// outcome, and any other chain gets `IdReused`. Returns false if none of the keys is stored.
-    fn answer_again<'a>(&mut self, chain: &impl Chain<'a>, context: &mut CommandContext<'_>) -> bool {
+    fn respond_to_retry<'a>(&mut self, chain: &impl Chain<'a>, context: &mut CommandContext<'_>) -> bool {
         let mut known = None;
         for request in chain.clone() {
             let Some(used) = self.ledger.find_id(request.participant, &request.id()) else { continue };
             if (used.kind, used.fields) != (request.operation.action.kind(), request.fingerprint) {
-                let refusal = Refusal { first: used.first, ..RejectReason::IdReused.into() };
-                self.refuse_chain(chain, (request.number, refusal), false, context);
+                let rejection = Rejection { first: used.first, ..RejectReason::IdReused.into() };
+                self.reject_chain(chain, (request.number, rejection), false, context);
                 return true;
             }
             known = Some(used);
         }
         let Some(other) = known else { return false };
         for request in chain.clone() {
-            let refusal = match self.ledger.find_id(request.participant, &request.id()) {
-                Some(used) => Refusal::remembered(&used).ok_or(used),
+            let rejection = match self.ledger.find_id(request.participant, &request.id()) {
+                Some(used) => Rejection::remembered(&used).ok_or(used),
                 // This key was evicted, or belongs to a rejected reversal, which does not consume its key.
                 // Derive the response from another request of the chain.
-                None => Ok(Refusal::remembered(&other).map_or(
-                    Refusal { first: other.first, ..RejectReason::DuplicateClOrdId.into() },
-                    Refusal::of_another,
+                None => Ok(Rejection::remembered(&other).map_or(
+                    Rejection { first: other.first, ..RejectReason::DuplicateClOrdId.into() },
+                    Rejection::of_another,
                 )),
             };
-            match refusal {
-                Ok(refusal) => self.refuse(&request, refusal, false, context),
+            match rejection {
+                Ok(rejection) => self.reject_operation(&request, rejection, false, context),
                 Err(executed) => self.repeat(&request, &executed, context),
             }
         }
@@ -322,8 +322,8 @@ impl Exchange {
         context: &CommandContext<'_>,
     ) -> Result<(), Fault> {
         for request in chain.clone() {
-            self.check_forgotten_id(request.sender.session, request.operation.check, context)
-                .map_err(|refusal| (request.number, refusal))?;
+            self.check_evicted_id(request.sender.session, request.operation.check, context)
+                .map_err(|rejection| (request.number, rejection))?;
         }
         if let Some(first) = chain.clone().next().filter(|_| is_stopped) {
             return Err((first.number, RefusalDetail::OverQuota.into()));
@@ -342,28 +342,28 @@ impl Exchange {
     /// Checks that the request's idempotency key is not among the evicted ones. Once any key has been
     /// evicted, this requires a gateway lookup that covers the whole evicted range.
     #[inline(always)]
-    pub(super) fn check_forgotten_id(
+    pub(super) fn check_evicted_id(
         &self,
         session: SessionId,
         check: LedgerIdCheck,
         context: &CommandContext<'_>,
-    ) -> Result<(), Refusal> {
-        let forgotten = self.ledger.ids.forgotten;
-        if forgotten == Seq(0) {
+    ) -> Result<(), Rejection> {
+        let evicted = self.ledger.ids.evicted;
+        if evicted == Seq(0) {
             return Ok(());
         }
         // If the session was reassigned, the gateway's index must cover the reassignment too. Otherwise the
         // gateway searched the previous participant's keys.
         let moved = self.sessions.moved.get(&session).copied();
-        let complete_to = moved.map_or(forgotten, |moved| moved.by.max(forgotten));
+        let complete_to = moved.map_or(evicted, |moved| moved.by.max(evicted));
         let was_just_moved =
             moved.is_some_and(|moved| context.timestamp < moved.at.saturating_add(MOVE_SETTLES_AFTER));
         match check.first() {
             // Trust the gateway's match only within the evicted range. For later commands, the engine's own
             // table is authoritative.
-            Some(first) if first <= forgotten && was_just_moved => Err(RejectReason::IdUnchecked.into()),
-            Some(first) if first <= forgotten => {
-                Err(Refusal { first, ..RejectReason::DuplicateClOrdId.into() })
+            Some(first) if first <= evicted && was_just_moved => Err(RejectReason::IdUnchecked.into()),
+            Some(first) if first <= evicted => {
+                Err(Rejection { first, ..RejectReason::DuplicateClOrdId.into() })
             }
             _ if check.checked() >= complete_to => Ok(()),
             _ => Err(RejectReason::IdUnchecked.into()),
@@ -381,7 +381,7 @@ impl Exchange {
             // A single request needs no undo log, because it changes nothing until all its checks have
             // passed.
             let amount =
-                self.execute_operation(&first, context).map_err(|refusal| (first.number, refusal))?;
+                self.execute_operation(&first, context).map_err(|rejection| (first.number, rejection))?;
             self.use_id(&first, amount, Outcome::Executed, context.seq);
             return Ok(());
         }
@@ -389,7 +389,7 @@ impl Exchange {
         let savepoint = self.begin_chain(context);
         let executed = chain.clone().try_for_each(|request| {
             amounts.push(
-                self.execute_operation(&request, context).map_err(|refusal| (request.number, refusal))?,
+                self.execute_operation(&request, context).map_err(|rejection| (request.number, rejection))?,
             );
             Ok(())
         });
@@ -411,7 +411,7 @@ impl Exchange {
         &mut self,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<Money, Refusal> {
+    ) -> Result<Money, Rejection> {
         let nothing = |()| Money(0);
         match request.operation.action {
             Action::Open(body) => self.open_account(body, request, context).map(nothing),
@@ -430,21 +430,21 @@ impl Exchange {
         }
     }
 
-    fn refuse_chain<'a>(
+    fn reject_chain<'a>(
         &mut self,
         chain: &impl Chain<'a>,
-        (number, refusal): Fault,
+        (number, rejection): Fault,
         is_final: bool,
         context: &mut CommandContext<'_>,
     ) {
         for request in chain.clone() {
-            let refusal = if request.number == number { refusal } else { refusal.of_another() };
+            let rejection = if request.number == number { rejection } else { rejection.of_another() };
             // A final rejection consumes the idempotency key. Reversals and repairs are exempt: their keys
             // are derived, so consuming one would block every retry.
             let uses_id = is_final && !request.id_is_derived();
-            self.refuse(&request, refusal, uses_id, context);
+            self.reject_operation(&request, rejection, uses_id, context);
             if uses_id {
-                let (amount, outcome) = refusal.to_remember();
+                let (amount, outcome) = rejection.to_remember();
                 self.use_id(&request, amount, outcome, context.seq);
             }
         }

@@ -4,7 +4,7 @@
 //! other cluster and posts it here. The hold has no timeout and the payer cannot void it, because the money
 //! may already have arrived.
 
-use super::answers::{Answer, Refusal, Request, of_leg};
+use super::answers::{Rejection, Request, Response, of_leg};
 use super::changes::Movement;
 use super::moved_accounts::add_original;
 use super::transfers::HoldEnd;
@@ -23,7 +23,7 @@ impl Exchange {
         remit: &Remit,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<Money, Refusal> {
+    ) -> Result<Money, Rejection> {
         let Remit { id, credit, amount, currency, code, reference, .. } = *remit;
         let participant = request.participant;
         if !(Money(1)..=MAX_MONEY).contains(&amount) || !is_valid_name(&credit) {
@@ -74,7 +74,7 @@ impl Exchange {
             debit_withheld: payer.withheld,
             reference,
         };
-        self.answer_request(context, request, Answer::Executed, None, &body, |attached| {
+        self.respond(context, request, Response::Executed, None, &body, |attached| {
             attached.add(&Origin { participant, request: id, step: ForwardStep::Sent, amount });
             add_original(attached, &request.operation);
         });
@@ -88,7 +88,7 @@ impl Exchange {
         &ResolveSent { id, participant: sender, sent, action, reason, .. }: &ResolveSent,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<Money, Refusal> {
+    ) -> Result<Money, Rejection> {
         let is_valid = match action {
             HoldAction::Post => reason == 0,
             HoldAction::Void => true,
@@ -106,7 +106,7 @@ impl Exchange {
         let posted = if action == HoldAction::Post { amount } else { Money(0) };
         self.end_hold(at, &HoldEnd { posted, action, request: None, reason }, context);
         let body = SentResolved { id, sent, participant: sender, action, reserved: 0, currency, amount };
-        self.answer_request(context, request, Answer::Executed, None, &body, |_| {});
+        self.respond(context, request, Response::Executed, None, &body, |_| {});
         Ok(amount)
     }
 }

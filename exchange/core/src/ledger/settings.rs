@@ -1,7 +1,7 @@
 //! Ledger settings that only a few accounts and participants have, and the operations by which an owner
 //! manages its accounts. Since rules version 6.
 
-use super::answers::{Answer, Refusal, Request};
+use super::answers::{Rejection, Request, Response};
 use super::{AccountTerms, FIRST_ACCOUNT, Hold};
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::MAX_MONEY;
@@ -76,7 +76,7 @@ impl Exchange {
         &SetStatus { account, status, .. }: &SetStatus,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (account, terms) = self.find_managed(&account, request)?;
         if terms.status != AccountStatus::Open && !self.ledger.settings.restricted_by_owner.contains(&account)
         {
@@ -90,7 +90,7 @@ impl Exchange {
             status,
             matches!(status, AccountStatus::Frozen | AccountStatus::ReceiveOnly),
         );
-        self.answer_change(account, request, context);
+        self.respond_to_change(account, request, context);
         Ok(())
     }
 
@@ -101,7 +101,7 @@ impl Exchange {
         &SetBounds { account, currency, lowest, highest, .. }: &SetBounds,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let is_valid = |bound: Money, none| bound == none || (-MAX_MONEY.0..=MAX_MONEY.0).contains(&bound.0);
         if !is_valid(lowest, NO_LOWEST) || !is_valid(highest, NO_HIGHEST) || lowest > highest {
             return Err(RejectReason::OutOfRange.into());
@@ -119,7 +119,7 @@ impl Exchange {
         let incoming = self.ledger.settings.bounds.get(&key).map_or(Money(0), |bounds| bounds.incoming);
         let is_needed = (lowest, highest, incoming) != (NO_LOWEST, NO_HIGHEST, Money(0));
         self.change_bounds(key, is_needed.then_some(Bounds { lowest, highest, incoming }));
-        self.answer_change(account, request, context);
+        self.respond_to_change(account, request, context);
         Ok(())
     }
 
@@ -130,9 +130,9 @@ impl Exchange {
         &Describe { account, .. }: &Describe,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let (account, _) = self.find_managed(&account, request)?;
-        self.answer_change(account, request, context);
+        self.respond_to_change(account, request, context);
         Ok(())
     }
 
@@ -141,7 +141,7 @@ impl Exchange {
         &self,
         name: &AccountName,
         request: &Request<'_>,
-    ) -> Result<(AccountId, AccountTerms), Refusal> {
+    ) -> Result<(AccountId, AccountTerms), Rejection> {
         let account = self.find_account(name).ok_or(RejectReason::UnknownAccount)?;
         let terms = self.accounts.terms(account).ok_or(RejectReason::UnknownAccount)?;
         if terms.participant != request.participant {
@@ -151,7 +151,7 @@ impl Exchange {
             return Err(RejectReason::NotPermitted.into());
         }
         if let Some(&moved_to) = self.ledger.moved.get(&account) {
-            return Err(Refusal { moved_to, ..RejectReason::AccountMoved.into() });
+            return Err(Rejection { moved_to, ..RejectReason::AccountMoved.into() });
         }
         if terms.status == AccountStatus::Closed {
             return Err(RejectReason::AccountStatus.into());
@@ -161,7 +161,7 @@ impl Exchange {
 
     /// Responds to an operation that moves no money, reporting the account's current status. `account` is 0
     /// for API key operations.
-    pub(super) fn answer_change(
+    pub(super) fn respond_to_change(
         &mut self,
         account: AccountId,
         request: &Request<'_>,
@@ -177,7 +177,7 @@ impl Exchange {
             act: OperatorAction::default(),
         };
         let action = request.operation.action;
-        self.answer_request(context, request, Answer::Executed, None, &body, |attached| {
+        self.respond(context, request, Response::Executed, None, &body, |attached| {
             super::answers::add_action(attached, action);
         });
     }

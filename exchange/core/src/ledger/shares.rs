@@ -30,7 +30,7 @@ impl Shares {
     }
 
     /// Whether the participant may take another slot.
-    pub(crate) fn has_room(&self, participant: ParticipantId) -> bool {
+    pub(crate) fn has_capacity(&self, participant: ParticipantId) -> bool {
         self.taken(participant) < self.limit.saturating_sub(self.total)
     }
 
@@ -57,13 +57,13 @@ mod tests {
     fn one_participant_gets_half_and_leaves_room_for_others() {
         let mut shares = Shares::new(4, 16);
         let fill = |shares: &mut Shares, participant| {
-            while shares.has_room(participant) {
+            while shares.has_capacity(participant) {
                 shares.take(participant);
             }
             shares.taken(participant)
         };
         assert_eq!([1, 2, 3].map(|number| fill(&mut shares, ParticipantId(number))), [8, 4, 2]);
         (0..6).for_each(|_| shares.release(ParticipantId(1)));
-        assert!(shares.has_room(ParticipantId(3)));
+        assert!(shares.has_capacity(ParticipantId(3)));
     }
 }

@@ -6,7 +6,7 @@
 //! changes anything, so a single rejected operation needs no rollback. The caller, `requests`, handles
 //! idempotency.
 
-use super::answers::{Answer, Refusal, Request, add_label, of_leg};
+use super::answers::{Rejection, Request, Response, add_label, of_leg};
 use super::balances::account_number;
 use super::changes::Movement;
 use super::moved_accounts::Received;
@@ -72,7 +72,7 @@ impl Exchange {
         &Open { name, id }: &Open,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), Rejection> {
         let participant = request.participant;
         self.check_unused_name(&name)?;
         let attached = request.operation.attachments.attached_string(name.to_id());
@@ -93,7 +93,7 @@ impl Exchange {
         let account = self.add_account(name, participant);
         self.ledger.strings.keep(strings::of_account(name), request, context.attachments);
         let body = AccountOpened { account, participant, name, request: id };
-        self.answer_request(context, request, Answer::Executed, None, &body, |_| {});
+        self.respond(context, request, Response::Executed, None, &body, |_| {});
         Ok(())
     }
 
@@ -104,7 +104,7 @@ impl Exchange {
         transfer: &Transfer,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<Money, Refusal> {
+    ) -> Result<Money, Rejection> {
         let Transfer { id, amount, currency, code, mode, rule, timeout, reference, .. } = *transfer;
         let (amount, rule) = match request.rebook.map(|rebook| rebook.amount) {
             Some(moved) if moved != Money(0) => (moved, AmountRule::Exact),
@@ -172,11 +172,11 @@ impl Exchange {
             && !(is_hold || custodian.is_some() || self.ledger.scratch.is_in_chain)
             && request.operation.attachments.iter().all(|(kind, _)| kind == AttachmentKind::ActsFor as u8);
         if is_compact {
-            let step = self.step_of(request, Answer::Executed, Some(credit));
+            let step = self.step_of(request, Response::Executed, Some(credit));
             let (session, begins_request) = (request.sender.session, request.operation.begins_request);
             self.sessions.report_compactly(context.events, session, begins_request, &body, step);
         } else {
-            self.answer_request(context, request, Answer::Executed, Some(credit), &body, |to| {
+            self.respond(context, request, Response::Executed, Some(credit), &body, |to| {
                 custodian.iter().for_each(|custodian| to.add(custodian));
             });
         }
@@ -192,7 +192,7 @@ impl Exchange {
         &Legs { id, currency, code, reference }: &Legs,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<Money, Refusal> {
+    ) -> Result<Money, Rejection> {
         let legs = request.operation.legs();
         let mut accounts = [AccountId(0); MAX_BATCH_LEGS];
         let accounts =
@@ -213,8 +213,8 @@ impl Exchange {
             let (available, withheld) = (cash.available, cash.withheld);
             received += amount.0.max(0);
             let body = LegPosted { id, account, currency, nth, total, amount, available, withheld };
-            let answer = if nth == 1 { Answer::Executed } else { Answer::Further };
-            self.answer_request(context, request, answer, Some(account), &body, |to| add_label(to, label));
+            let response = if nth == 1 { Response::Executed } else { Response::Further };
+            self.respond(context, request, response, Some(account), &body, |to| add_label(to, label));
         }
         for (&account, &Leg { amount, .. }) in accounts.iter().zip(legs) {
             self.forward_transfer(request, account, currency, amount, label, context);
@@ -230,7 +230,7 @@ impl Exchange {
         currency: CurrencyId,
         request: &Request<'_>,
         earlier: &[AccountId],
-    ) -> Result<AccountId, Refusal> {
+    ) -> Result<AccountId, Rejection> {
         if !(1..=MAX_MONEY.0.unsigned_abs()).contains(&amount.0.unsigned_abs()) {
             return Err(RejectReason::OutOfRange.into());
         }
@@ -254,7 +254,7 @@ impl Exchange {
         &Resolve { hold, amount, action, .. }: &Resolve,
         request: &Request<'_>,
         context: &mut CommandContext<'_>,
-    ) -> Result<Money, Refusal> {
+    ) -> Result<Money, Rejection> {
         let is_valid = match action {
             HoldAction::Post => amount >= Money(0),
             HoldAction::Void => amount == Money(0),
@@ -308,7 +308,7 @@ impl Exchange {
         };
         match request {
             Some(request) => {
-                self.answer_request(context, request, Answer::Executed, Some(credit), &body, details);
+                self.respond(context, request, Response::Executed, Some(credit), &body, details);
             }
             None => self.report_detailed(context, session, &body, details),
         }

@@ -2,7 +2,7 @@
 //! defines the rules. Each function checks everything before its first change, so that it can still fall back
 //! to the general path.
 
-use super::{Withheld, funds, is_plain, require, stays};
+use super::{Reservation, funds, is_plain, require, stays};
 use crate::checks::RiskRequest;
 use crate::cl_ord_ids::ClOrdIdState;
 use crate::echoes::EchoId;
@@ -39,7 +39,7 @@ impl Exchange {
     }
 
     #[inline(never)]
-    pub(super) fn cancel_plainly(
+    pub(super) fn cancel_fast(
         &mut self,
         command: &CancelOrder,
         input: &Sequenced<'_>,
@@ -57,7 +57,7 @@ impl Exchange {
         let funds = funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
         let withheld = self.accounts.withheld(market, order.account, side, funds, leaves)?;
 
-        let released = Withheld { amount: withheld.amount.wrapping_neg(), ..withheld };
+        let released = Reservation { amount: withheld.amount.wrapping_neg(), ..withheld };
         self.accounts.change_open(order.holding, side, leaves.0.cast_signed().wrapping_neg(), -1, released);
         let report = self.sessions.answer(session, command.client_seq);
         events.emit_with(
@@ -86,7 +86,7 @@ impl Exchange {
     /// Executes a replace on the fast path. Returns `None` with nothing changed if the general path is
     /// needed, for example because the new price would trade.
     #[inline(never)]
-    pub(super) fn replace_plainly(
+    pub(super) fn replace_fast(
         &mut self,
         command: &ReplaceOrder,
         input: &Sequenced<'_>,
@@ -116,7 +116,7 @@ impl Exchange {
             self.accounts.withheld(market, account, side, funds(market, order.fees, price, qty)?, qty)
         };
         let (held, needed) = (withheld(order.funded_at, before)?, withheld(price, leaves)?);
-        let more = Withheld { amount: needed.amount - held.amount, ..needed };
+        let more = Reservation { amount: needed.amount - held.amount, ..needed };
         let request = RiskRequest {
             side,
             qty,

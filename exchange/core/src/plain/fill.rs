@@ -42,22 +42,22 @@ struct Own {
 impl Exchange {
     /// Whether an incoming order's matches may take the fast path.
     #[inline(always)]
-    pub(crate) fn may_match_plainly(&self, taker: &Order, market: &MatchingTerms) -> bool {
-        self.uses_plain_path()
+    pub(crate) fn may_match_fast(&self, taker: &Order, market: &MatchingTerms) -> bool {
+        self.uses_fast_path()
             && market.is_funded()
             && self.sessions.acts_for_none()
-            && self.is_filled_plainly(taker)
+            && self.may_fill_fast(taker)
     }
 
     #[inline(always)]
-    fn is_filled_plainly(&self, order: &Order) -> bool {
+    fn may_fill_fast(&self, order: &Order) -> bool {
         order.echo == EchoId::NONE && !order.id().is_quote() && self.sessions.is_near(order.session)
     }
 
     /// Executes one match and returns whether the maker is still open, or `None` if the general path is
     /// needed. `BUYS` says whether the taker is the buyer.
     #[inline(always)]
-    pub(crate) fn match_plainly<const BUYS: bool>(
+    pub(crate) fn match_fast<const BUYS: bool>(
         &mut self,
         taker: &mut Order,
         slot: Slot,
@@ -67,7 +67,7 @@ impl Exchange {
         events: &mut EventSink,
     ) -> Option<bool> {
         let maker = &mut self.orders.order(slot);
-        require!(self.is_filled_plainly(maker));
+        require!(self.may_fill_fast(maker));
         let value = small_value(market, price, qty)?;
         let own = |order: &Order, contra: &Order, liquidity, rate| {
             let balance = self.accounts.cash.position(order.view.account, market.currency)?;

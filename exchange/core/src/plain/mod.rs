@@ -43,16 +43,16 @@ impl Exchange {
     /// command must have no attachments, and the gateway must not have rejected it or flagged it as a
     /// possible resend.
     #[inline(always)]
-    pub(crate) fn execute_plainly(
+    pub(crate) fn execute_fast(
         &mut self,
         input: &Sequenced<'_>,
         check: IdCheck,
         events: &mut EventSink,
     ) -> bool {
         let done = match input.command {
-            Command::NewOrder(order) => self.enter_plainly(order, input, check, events),
-            Command::CancelOrder(cancel) => self.cancel_plainly(cancel, input, check, events),
-            Command::ReplaceOrder(replace) => self.replace_plainly(replace, input, check, events),
+            Command::NewOrder(order) => self.enter_fast(order, input, check, events),
+            Command::CancelOrder(cancel) => self.cancel_fast(cancel, input, check, events),
+            Command::ReplaceOrder(replace) => self.replace_fast(replace, input, check, events),
             _ => None,
         };
         done.is_some()
@@ -61,7 +61,7 @@ impl Exchange {
     /// Whether the fast path is enabled. It implements the behaviour shared by rules versions 3 and later.
     /// Test builds with planted faults disable it, because those faults are in the general path.
     #[inline(always)]
-    pub(crate) fn uses_plain_path(&self) -> bool {
+    pub(crate) fn uses_fast_path(&self) -> bool {
         self.rules.forgets_old_ids() && !self.is_general_only && !cfg!(lockstep_planted)
     }
 
@@ -109,7 +109,7 @@ fn funds(market: &MatchingTerms, fees: Fees, price: Price, qty: Qty) -> Option<i
 
 /// An open order's reservation: an amount, and the index of its balance in the cash table.
 #[derive(Clone, Copy)]
-struct Withheld {
+struct Reservation {
     balance: usize,
     amount: i128,
 }
@@ -125,13 +125,13 @@ impl Accounts {
         side: Side,
         funds: i64,
         qty: Qty,
-    ) -> Option<Withheld> {
+    ) -> Option<Reservation> {
         let (currency, amount) = if market.has_base() && side == Side::Sell {
             (market.base, market.base_amount(qty))
         } else {
             (market.currency, select(side == Side::Buy, funds, 0).into())
         };
-        Some(Withheld { balance: self.cash.position(account, currency)?, amount })
+        Some(Reservation { balance: self.cash.position(account, currency)?, amount })
     }
 
     #[inline(always)]
@@ -150,7 +150,7 @@ impl Accounts {
         number: AccountId,
         holding: HoldingId,
         request: RiskRequest,
-        more: Withheld,
+        more: Reservation,
     ) -> Option<&Account> {
         let account = self.accounts.near(number.0)?.as_ref()?;
         let row = self.rows.get(holding.number() as usize)?;
@@ -190,7 +190,7 @@ impl Accounts {
         side: Side,
         qty: i64,
         orders: i32,
-        more: Withheld,
+        more: Reservation,
     ) -> &mut Holding {
         let Cash { available, withheld } = self.cash.at_mut(more.balance);
         available.0 -= more.amount;

@@ -23,7 +23,7 @@ use wire::{OrderId, ParticipantId};
 
 impl Exchange {
     #[inline(never)]
-    pub(super) fn enter_plainly(
+    pub(super) fn enter_fast(
         &mut self,
         command: &NewOrder,
         input: &Sequenced<'_>,

@@ -18,10 +18,10 @@ records! {
     /// Written in account id order without gaps, so the id is implicit.
     OpenedAccountRecord { participant: ParticipantId, name: AccountName, }
     AccountStatusRecord { account: AccountId, status: AccountStatus, overdraft: Overdraft, }
-    ForgottenRecord { last: Seq, }
+    EvictedRecord { last: Seq, }
     /// An idempotency key; the oldest is written first. `reason` is meaningful only if the request was
     /// rejected.
-    UsedIdRecord { first: Seq, participant: ParticipantId, id: ClOrdId, fields: u64, amount: Money, kind: u8, refused: Flag, reason: RejectReason, leg: u8, }
+    UsedIdRecord { first: Seq, participant: ParticipantId, id: ClOrdId, fields: u64, amount: Money, kind: u8, rejected: Flag, reason: RejectReason, leg: u8, }
     /// An open hold. Sorted by the sequence number of the command that placed it.
     HoldRecord { first: Seq, session: SessionId, participant: ParticipantId, id: ClOrdId, fields: u64, debit: AccountId, credit: AccountId, currency: CurrencyId, amount: Money, expires: Nanos, }
     /// A moved account and the transit account of its new cluster. Sorted by account id.
@@ -62,7 +62,7 @@ impl Exchange {
             to,
             changed.map(|(account, status, overdraft)| AccountStatusRecord { account, status, overdraft }),
         )?;
-        write_section(to, std::iter::once(ForgottenRecord { last: self.ledger.ids.forgotten }))?;
+        write_section(to, std::iter::once(EvictedRecord { last: self.ledger.ids.evicted }))?;
         write_section(to, self.ledger.ids.iter().map(UsedIdRecord::from))?;
         self.write_holds(HoldKind::Transfer, to)
     }
@@ -138,8 +138,8 @@ impl Exchange {
             self.change_account_terms(account, AccountTerms { participant, status, overdraft });
             Some(())
         })?;
-        read_section(from, "forgotten ids", |ForgottenRecord { last }| {
-            self.ledger.ids.forgotten = last;
+        read_section(from, "forgotten ids", |EvictedRecord { last }| {
+            self.ledger.ids.evicted = last;
             Some(())
         })?;
         read_section(from, "used ids", |record: UsedIdRecord| {
@@ -201,23 +201,23 @@ impl Exchange {
 impl From<&UsedId> for UsedIdRecord {
     fn from(used: &UsedId) -> Self {
         let UsedId { amount, first, fields, participant, id, kind, outcome } = *used;
-        let (refused, reason, leg, detail) = match outcome {
+        let (rejected, reason, leg, detail) = match outcome {
             Outcome::Executed => (Flag::No, RejectReason::UnknownAccount, 0, None),
-            Outcome::Refused { reason, leg, detail } => (Flag::Yes, reason, leg, detail),
+            Outcome::Rejected { reason, leg, detail } => (Flag::Yes, reason, leg, detail),
         };
         let amount = Money(amount.0 | detail.map_or(0, |detail| i128::from(detail as u8) << DETAIL_SHIFT));
-        Self { first, participant, id, fields, amount, kind: kind as u8, refused, reason, leg }
+        Self { first, participant, id, fields, amount, kind: kind as u8, rejected, reason, leg }
     }
 }
 
 impl UsedIdRecord {
     fn used_id(self) -> Option<UsedId> {
-        let Self { first, participant, id, fields, amount, kind, refused, reason, leg } = self;
-        let (amount, outcome) = match refused {
+        let Self { first, participant, id, fields, amount, kind, rejected, reason, leg } = self;
+        let (amount, outcome) = match rejected {
             Flag::No => (amount, Outcome::Executed),
             Flag::Yes => {
                 let detail = RefusalDetail::try_read_from_bytes(&[(amount.0 >> DETAIL_SHIFT) as u8]).ok();
-                (Money(amount.0 & i128::from(u32::MAX)), Outcome::Refused { reason, leg, detail })
+                (Money(amount.0 & i128::from(u32::MAX)), Outcome::Rejected { reason, leg, detail })
             }
         };
         Some(UsedId { amount, first, fields, participant, id, kind: ActionKind::of(kind)?, outcome })

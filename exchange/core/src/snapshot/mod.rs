@@ -121,7 +121,7 @@ records! {
     DayRecord { began: Nanos, }
     SessionNumbersRecord { session: SessionId, numbers_began: Nanos, comp_id: CompId, }
     ExecutionRecord { trade: TradeId, buyer: Outbound, seller: Outbound, told_by: LastReport, }
-    ForgottenRecord { up_to: Seq, any: Flag, }
+    EvictedRecord { up_to: Seq, any: Flag, }
     UseRecord { used_at: Seq, }
     LostIdRecord { order: OrderId, }
     /// A session's latest reassignment. Sorted by session id.

@@ -2,14 +2,14 @@
 
 use super::{
     AccountRecord, CashRecord, ClOrdIdRecord, ClOrdIdStateRecord, ClosedOrderRecord, CurrencyRecord,
-    DayRecord, DeliveryRecord, DisconnectRecord, DropCopyRecord, ExecutionRecord, Flag, ForgottenRecord,
-    Head, HoldingRecord, InstrumentRecord, LadderRecord, LostIdRecord, MAGIC, MovedSessionRecord,
+    DayRecord, DeliveryRecord, DisconnectRecord, DropCopyRecord, EvictedRecord, ExecutionRecord, Flag, Head,
+    HoldingRecord, InstrumentRecord, LadderRecord, LostIdRecord, MAGIC, MovedSessionRecord,
     OLDEST_SNAPSHOT_VERSION, OrderRecord, ParticipantRecord, PermissionRecord, SNAPSHOT_VERSION,
     SessionNumbersRecord, SessionRecord, SnapshotError, TradeRecord, UseRecord, VerificationRecord,
     read_record, read_section,
 };
 use crate::accounts::{Account, Cash, Currency, Holding, HoldingId, HoldingRow, Participant};
-use crate::cl_ord_ids::{ClOrdIdRef, ClOrdIdState, ClosedOrder, FilledAmount, Forgotten};
+use crate::cl_ord_ids::{ClOrdIdRef, ClOrdIdState, ClosedOrder, Evicted, FilledAmount};
 use crate::disconnects::CancelOnDisconnectState;
 use crate::echoes::EchoId;
 use crate::exchange::{Exchange, Scratch};
@@ -107,7 +107,7 @@ impl Exchange {
             exchange.restore_rules_2(from)?;
         }
         if head.version >= 8 {
-            exchange.read_forgotten(from)?;
+            exchange.read_evicted(from)?;
             exchange.read_ledger(from)?;
         }
         if head.version >= 9 {
@@ -149,9 +149,9 @@ impl Exchange {
         })
     }
 
-    fn read_forgotten(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
-        read_section(from, "forgotten names", |ForgottenRecord { up_to, any }| {
-            self.cl_ord_ids.forgotten = Forgotten { up_to, any: any == Flag::Yes };
+    fn read_evicted(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+        read_section(from, "forgotten names", |EvictedRecord { up_to, any }| {
+            self.cl_ord_ids.evicted = Evicted { up_to, any: any == Flag::Yes };
             Some(())
         })?;
         let mut number = 0;

@@ -2,13 +2,13 @@
 
 use super::{
     AccountRecord, CashRecord, ClOrdIdRecord, ClOrdIdStateRecord, ClosedOrderRecord, CurrencyRecord,
-    DayRecord, DeliveryRecord, DisconnectRecord, DropCopyRecord, ExecutionRecord, ForgottenRecord, Head,
+    DayRecord, DeliveryRecord, DisconnectRecord, DropCopyRecord, EvictedRecord, ExecutionRecord, Head,
     HoldingRecord, InstrumentRecord, LadderRecord, LostIdRecord, MAGIC, MovedSessionRecord, OrderRecord,
     ParticipantRecord, PermissionRecord, SNAPSHOT_VERSION, SessionNumbersRecord, SessionRecord, TradeRecord,
     UseRecord, VerificationRecord, write_section,
 };
 use crate::accounts::{Account, Cash, Currency, Holding, HoldingRow, Participant};
-use crate::cl_ord_ids::{ClOrdIdState, ClosedOrder, FilledAmount, Forgotten, UsedClOrdId};
+use crate::cl_ord_ids::{ClOrdIdState, ClosedOrder, Evicted, FilledAmount, UsedClOrdId};
 use crate::disconnects::CancelOnDisconnectState;
 use crate::exchange::Exchange;
 use crate::orders::LadderKind;
@@ -149,7 +149,7 @@ impl Exchange {
             self.write_rules_2(to)?;
         }
         if version >= 8 {
-            self.write_forgotten(to)?;
+            self.write_evicted(to)?;
             self.write_ledger(to)?;
         }
         if version >= 9 {
@@ -184,9 +184,9 @@ impl Exchange {
 
     /// Writes the ClOrdID eviction state: the watermark, when each stored ClOrdID was used, and which orders
     /// have lost one.
-    fn write_forgotten(&self, to: &mut impl Write) -> io::Result<()> {
-        let Forgotten { up_to, any } = self.cl_ord_ids.forgotten;
-        write_section(to, std::iter::once(ForgottenRecord { up_to, any: any.into() }))?;
+    fn write_evicted(&self, to: &mut impl Write) -> io::Result<()> {
+        let Evicted { up_to, any } = self.cl_ord_ids.evicted;
+        write_section(to, std::iter::once(EvictedRecord { up_to, any: any.into() }))?;
         write_section(to, self.cl_ord_ids.uses().map(|used_at| UseRecord { used_at }))?;
         let orders = self.slots_in_queue_order().map(|slot| self.orders.order(slot));
         let lost = orders.filter(|order| order.lost_cl_ord_id);

@@ -2,11 +2,11 @@
 
 use crate::accounts::{Accounts, Holding, HoldingId};
 use crate::exchange::Exchange;
-use crate::expiry::Timer;
 use crate::instruments::MatchingTerms;
 use crate::ledger::audit_ledger;
 use crate::machine::Sequenced;
 use crate::orders::Order;
+use crate::orders::expiry::Timer;
 use book::{Disorder, LadderId, Slot};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::command::{Phase, Side};

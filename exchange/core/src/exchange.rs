@@ -2,32 +2,32 @@
 //!
 //! There are no background timers. Before each command, the exchange runs whatever is due by that command's
 //! timestamp, such as order and hold expiry, so every replica does it at the same log position. If nothing is
-//! due, a command without attachments tries the fast path in `plain` first. Everything else takes the general
-//! path.
+//! due, a command without attachments tries the fast path in `fast_path` first. Everything else takes the
+//! general path.
 
 use crate::accounts::Accounts;
-use crate::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
-use crate::customer_terms::CustomerSettings;
-use crate::disconnects::Disconnects;
-use crate::echoes::{Echoes, StringSource};
-use crate::expiry::{Expiries, Expiry, Timer};
-use crate::forgetting;
+use crate::accounts::name_prefixes::NamePrefixes;
+use crate::administration::customer_terms::CustomerSettings;
+use crate::administration::proposals::Proposals;
+use crate::auctions::phases::{reject_command, reject_extra};
+use crate::auctions::unfunded_buys::WatchedBuys;
 use crate::instruments::{Instruments, MatchingTerms};
 use crate::ledger::Ledger;
 use crate::limits::{Limits, LimitsError, MAX_RESTING_ORDERS};
 use crate::lookahead::Lookahead;
 use crate::machine::{Sequenced, StateMachine, UnknownRules};
-use crate::name_prefixes::NamePrefixes;
-use crate::open_orders::{OpenOrders, OrderRecord};
+use crate::orders::cl_ord_ids::{ClOrdIdIndex, ClOrdIdState};
+use crate::orders::echoes::{Echoes, StringSource};
+use crate::orders::eviction;
+use crate::orders::expiry::{Expiries, Expiry, Timer};
+use crate::orders::open_orders::{OpenOrders, OrderRecord};
+use crate::orders::trades::Trades;
 use crate::orders::{Addressee, LadderKind, Order, SessionOrders};
-use crate::phases::{reject_command, reject_extra};
-use crate::proposals::Proposals;
-use crate::protection::Protections;
+use crate::quotes::protection::Protections;
+use crate::sessions::disconnects::Disconnects;
 use crate::sessions::{Owner, Sessions, has_fix_number};
 use crate::sink::EventSink;
 use crate::snapshot::{SNAPSHOT_VERSION, SnapshotError};
-use crate::trades::Trades;
-use crate::unfunded_buys::WatchedBuys;
 use book::auction::MarketOrders;
 use book::{LadderId, Room, Slot};
 use std::collections::BTreeSet;
@@ -97,7 +97,7 @@ pub struct Exchange {
     pub(crate) has_moving_entries: bool,
     /// Tracks prefetching for upcoming commands. Not part of the replicated state.
     pub(crate) lookahead: Lookahead,
-    /// Set by tests to disable the fast path ([`crate::plain`]). Not part of the replicated state.
+    /// Set by tests to disable the fast path ([`crate::fast_path`]). Not part of the replicated state.
     pub(crate) is_general_only: bool,
     #[cfg(lockstep_planted)]
     pub(crate) misreading: crate::misreading::Misreading,
@@ -111,7 +111,7 @@ pub(crate) struct Scratch {
     /// The orders that a mass command affects, sorted by order id.
     pub(crate) selected: Vec<(OrderId, Slot)>,
     /// The candidates for cancellation while one command closes all instruments.
-    pub(crate) closing: Option<Vec<crate::phase_ends::FoundOrder>>,
+    pub(crate) closing: Option<Vec<crate::auctions::phase_ends::FoundOrder>>,
     /// The sessions and API keys whose orders a mass command searches.
     pub(crate) owners: Vec<SessionId>,
     /// The price corridor of each instrument that the current mass quote has touched so far.
@@ -201,7 +201,7 @@ impl Exchange {
             ledger: Ledger::new(&limits),
             orders: OpenOrders::new(room),
             session_orders: SessionOrders::new(&limits),
-            cl_ord_ids: ClOrdIdIndex::new(limits.names, forgetting::reserve(limits.most_open_orders())),
+            cl_ord_ids: ClOrdIdIndex::new(limits.names, eviction::reserve(limits.most_open_orders())),
             expiries: Expiries::new(limits.resting_orders, MAX_RESTING_ORDERS),
             trades: Trades::new(limits.trades),
             echoes: Echoes::default(),

@@ -11,11 +11,12 @@
 //! 3. Periodically compare the digests in `replica.marks()` with those of the other engines at the same log
 //!    positions.
 //!
-//! A new order passes through `exchange` (dispatch), `new_order` (acceptance), `checks`, `settlement`
-//! (funds), `matching`, `open_orders` (the resting order) and `sessions` (reports). Plain limit orders take
-//! the fast path in `plain`, with the same result. `cl_ord_ids` and `forgetting` detect duplicate ClOrdIDs.
-//! Money transfers are in `ledger` (docs/internals/ledger.md). `keys` authorises requests that one session
-//! sends on behalf of another session or an API key.
+//! A new order passes through `exchange` (dispatch), `orders::new_order` (acceptance), `orders::checks`,
+//! `accounts::settlement` (funds), `orders::matching`, `orders::open_orders` (the resting order) and
+//! `sessions` (reports). Plain limit orders take the fast path in `fast_path`, with the same result.
+//! `orders::cl_ord_ids` and `orders::eviction` detect duplicate ClOrdIDs. Money transfers are in `ledger`
+//! (docs/internals/ledger.md). `sessions::keys` authorises requests that one session sends on behalf of
+//! another session or an API key.
 //!
 //! The `engine` crate wraps all this in a cluster node and stores its snapshots.
 //!
@@ -46,7 +47,7 @@
 //! - The engine's capacity limits decide what is rejected, so a replay depends on them. The log therefore
 //!   sets their initial values, and operators raise them through the log. Raising one does not stall the
 //!   engine: lists reserve address space for the highest possible limit, and hash indexes migrate a few
-//!   entries per command (`raised_limits.rs`).
+//!   entries per command (`administration/raised_limits.rs`).
 //! - Clients usually generate ClOrdIDs from a counter. ClOrdIDs that differ only in the last character
 //!   therefore hash to neighbouring cache lines of the index, at most eight per line.
 //! - A new order is passed by reference and copied once, when it rests. Events report the same record that
@@ -62,10 +63,10 @@
 //!   another to say who owns an account.
 //! - Frames queue in the engine's ring buffer, so upcoming commands are known in advance. Each frame is
 //!   decoded once, and the exchange prefetches its data while executing earlier frames (`lookahead.rs`).
-//! - Plain limit orders, their cancels, replaces and fills, and plain transfers have a fast path (`plain`,
-//!   `ledger/plain.rs`). Even with its steps inlined, the general path needs 50% more instructions for a new
-//!   order. The fast path never rejects: it only reads until it knows that the general path would accept the
-//!   command, and otherwise falls back to the general path.
+//! - Plain limit orders, their cancels, replaces and fills, and plain transfers have a fast path
+//!   (`fast_path`, `ledger/fast_path.rs`). Even with its steps inlined, the general path needs 50% more
+//!   instructions for a new order. The fast path never rejects: it only reads until it knows that the general
+//!   path would accept the command, and otherwise falls back to the general path.
 //! - An API key is identified by a session id, and another session, the *agent*, sends its requests. Orders,
 //!   client ids and followers therefore deal with only one kind of owner. An event identifies the agent in
 //!   bytes otherwise used only by drop copies, so a response needs no second event.
@@ -83,77 +84,36 @@ pub mod snapshot;
 #[cfg(lockstep_planted)]
 pub mod misreading;
 
-mod account_status;
 mod accounts;
 mod administration;
-mod auction;
+mod auctions;
 mod audit;
-mod block_queue;
-mod calls;
-mod cancel_replace;
-mod cash;
-mod checks;
-mod cl_ord_ids;
-mod corrections;
-mod customer_terms;
-mod customers;
-mod debts;
+mod collections;
 mod definitions;
-mod disconnects;
-mod drop_copies;
-mod echoes;
 mod exchange;
 mod executor;
-mod expiry;
-mod forgetting;
-mod index;
-mod keys;
+mod fast_path;
 mod ledger;
 mod lookahead;
-mod market_changes;
-mod market_orders;
-mod mass_cancel;
-mod matching;
-mod name_prefixes;
-mod new_order;
-mod open_orders;
-mod opened_trading;
 mod orders;
-mod participant_orders;
-mod phase_ends;
-mod phases;
-mod plain;
-mod prices;
-mod proposals;
-mod protection;
-mod pulled_quotes;
-mod quarantine;
 mod quotes;
-mod raised_limits;
-mod registry;
-mod rejections;
-mod settlement;
-mod status;
-mod supervision;
-mod trades;
-mod unfunded_buys;
 mod view;
 
 pub use accounts::{Cash, Holding};
+pub use administration::raised_limits::LimitUsage;
 pub use app::{LOOKAHEAD, to_announce};
 pub use audit::Violation;
-pub use checks::InstrumentChecks;
-pub use disconnects::CancelOnDisconnectState;
 pub use exchange::{Exchange, RULES};
 pub use instruments::Instrument;
 pub use limits::{Limits, LimitsError};
 pub use machine::{Sequenced, StateMachine, UnknownRules};
-pub use raised_limits::LimitUsage;
+pub use orders::checks::InstrumentChecks;
 pub use replica::{DecodedFrame, Divergence, MARK_EVERY, MARKS_KEPT, Mark, Replica, ReplicaCheckpoint};
+pub use sessions::disconnects::CancelOnDisconnectState;
 pub use sessions::{DeliveryState, Owner, Session};
 pub use sink::EventSink;
 pub use snapshot::SnapshotError;
 pub use view::{BookView, HoldView, LevelView};
 
 #[allow(deprecated)]
-pub use {disconnects::Departure, replica::Behind, sessions::Told};
+pub use {replica::Behind, sessions::Told, sessions::disconnects::Departure};

@@ -2,8 +2,8 @@
 
 use crate::accounts::{Cash, HoldingRow};
 use crate::orders::Order;
+use crate::orders::trades::Trade;
 use crate::sessions::Session;
-use crate::trades::Trade;
 use wire::command::EngineLimit;
 use wire::terms::{MAX_PRICE, MAX_QTY};
 use wire::{Money, Qty};

@@ -10,8 +10,8 @@
 //! so execution verifies them.
 
 use crate::accounts::HoldingId;
-use crate::cl_ord_ids::ClOrdIdRef;
 use crate::exchange::Exchange;
+use crate::orders::cl_ord_ids::ClOrdIdRef;
 use app::LOOKAHEAD;
 use book::Slot;
 use wire::command::{

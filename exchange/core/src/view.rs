@@ -2,12 +2,12 @@
 
 use crate::accounts::{Cash, Holding};
 use crate::audit::Violation;
-use crate::disconnects::CancelOnDisconnectState;
 use crate::exchange::Exchange;
 use crate::instruments::{Instrument, MatchingTerms};
 use crate::limits::Limits;
-use crate::open_orders::OpenOrders;
+use crate::orders::open_orders::OpenOrders;
 use crate::sessions::Session;
+use crate::sessions::disconnects::CancelOnDisconnectState;
 use book::{LadderId, Level};
 use wire::command::{AccountStatus, Overdraft, Side};
 use wire::event::OrderView;

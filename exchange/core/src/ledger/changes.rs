@@ -4,13 +4,13 @@
 //! logged. If an operation fails, the log is undone in reverse and the chain's events are discarded. A single
 //! operation validates before it mutates, and so skips the log.
 
-use super::answers::Request;
 use super::moved_accounts::Received;
+use super::responses::Request;
 use super::settings::Bounds;
 use super::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind};
 use crate::accounts::Cash;
 use crate::exchange::{CommandContext, Exchange};
-use crate::expiry::Timer;
+use crate::orders::expiry::Timer;
 use crate::sink::Savepoint;
 use wire::batch::Label;
 use wire::command::AccountStatus;

@@ -1,7 +1,7 @@
 //! Checks whether an account may pay or receive an amount (docs/internals/ledger.md, section 3). The checks
 //! only read, so an operation can run all of them before it changes anything.
 
-use super::answers::{Rejection, Request, of_leg};
+use super::responses::{Rejection, Request, of_leg};
 use crate::exchange::Exchange;
 use crate::limits::MAX_MONEY;
 use wire::batch::{Action, LedgerRights, NO_HIGHEST, NO_LOWEST, RefusalDetail};

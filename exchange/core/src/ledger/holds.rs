@@ -4,8 +4,8 @@ use super::growing_index::GrowingIndex;
 use super::growing_list::GrowingList;
 use super::ids::{Outcome, UsedId};
 use super::shares::Shares;
-use crate::expiry::{Expiries, Expiry, Timer};
 use crate::limits::MAX_NAMES;
+use crate::orders::expiry::{Expiries, Expiry, Timer};
 use wire::batch::{ActionKind, Label};
 use wire::{AccountId, ClOrdId, CurrencyId, Money, Nanos, OrderId, ParticipantId, Rules, Seq, SessionId};
 

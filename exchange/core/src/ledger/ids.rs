@@ -5,7 +5,7 @@
 //! must leave to the gateway's on-disk index.
 
 use super::growing_index::GrowingIndex;
-use crate::block_queue::BlockQueue;
+use crate::collections::block_queue::BlockQueue;
 use memory::prefetch;
 use wire::batch::{ActionKind, FirstAnswer, RecalledId, RefusalDetail};
 use wire::event::RejectReason;

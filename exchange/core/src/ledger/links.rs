@@ -4,7 +4,7 @@
 //! event there that this cluster's books depend on. A cluster that is restored continues under a new history
 //! id. Cross-cluster operations that do not match the link are rejected, so lost history cannot go unnoticed.
 
-use super::answers::{Rejection, Request};
+use super::responses::{Rejection, Request};
 use crate::exchange::{CommandContext, Exchange};
 use wire::batch::{HistoryId, LedgerRights, Link, LinkState, Partner, RefusalDetail};
 use wire::event::RejectReason;

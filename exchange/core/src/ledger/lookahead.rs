@@ -8,7 +8,7 @@
 use super::Ledger;
 use super::accounts::{LedgerAccounts, NO_ACCOUNT};
 use super::balances::account_number;
-use super::plain::Found;
+use super::fast_path::Found;
 use crate::LOOKAHEAD;
 use crate::lookahead::REMEMBERED;
 use smallvec::SmallVec;

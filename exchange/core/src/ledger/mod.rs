@@ -7,7 +7,7 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `requests`, `answers` | atomic, idempotent execution of requests; response events |
+//! | `requests`, `responses` | atomic, idempotent execution of requests; response events |
 //! | `transfers`, `checks` | opening accounts, transfers and holds; who may pay and receive |
 //! | `changes` | state mutations, and the undo log for linked operations |
 //! | `settings` | balance bounds and other settings of an account's owner |
@@ -22,11 +22,11 @@
 //! | `operators`, `lookahead`, `audit` | operator commands; prefetching; invariant checks |
 
 mod accounts;
-mod answers;
 mod audit;
 mod balances;
 mod changes;
 mod checks;
+mod fast_path;
 mod growing_index;
 mod growing_list;
 mod holds;
@@ -36,8 +36,8 @@ mod lookahead;
 mod moved_accounts;
 mod operators;
 mod own_keys;
-mod plain;
 mod requests;
+mod responses;
 mod sent_money;
 mod settings;
 mod shares;

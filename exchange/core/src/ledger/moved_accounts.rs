@@ -5,12 +5,12 @@
 //! transfer's id derives from the originating request, so repeating the request after a loss of history does
 //! not forward the money twice.
 
-use super::answers::Request;
+use super::responses::Request;
 use super::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind};
 use crate::accounts::Cash;
+use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
-use crate::expiry::Timer;
-use crate::phases::reject_command;
+use crate::orders::expiry::Timer;
 use wire::batch::{ForwardStep, Label, Operation, Origin, REQUEST_ATTACHMENTS};
 use wire::command::{AccountStatus, MoveAccount, Overdraft};
 use wire::event::{AccountMoved, MoneySent, RejectReason};

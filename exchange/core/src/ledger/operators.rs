@@ -3,8 +3,8 @@
 use super::moved_accounts::Received;
 use super::{AccountTerms, FIRST_ACCOUNT};
 use crate::accounts::Cash;
+use crate::auctions::phases::{reject_command, reject_extra};
 use crate::exchange::{CommandContext, Exchange};
-use crate::phases::{reject_command, reject_extra};
 use twox_hash::XxHash3_64;
 use wire::batch::{ForwardStep, Label, LedgerRights, MovementId, NamedAccount, Origin};
 use wire::command::{AccountStatus, MoveMoney, OperatorAction, Overdraft, SetAccountStatus, Transfer};

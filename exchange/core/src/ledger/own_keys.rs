@@ -1,9 +1,9 @@
 //! Self-service API keys: a customer creates and revokes keys using a key that has the `KEYS` scope. These
 //! requests are ledger operations, which makes them idempotent.
 
-use super::answers::{Rejection, Request};
+use super::responses::{Rejection, Request};
 use crate::exchange::{CommandContext, Exchange};
-use crate::keys::Key;
+use crate::sessions::keys::Key;
 use wire::batch::{AddKey, RefusalDetail, RemoveKey};
 use wire::event::RejectReason;
 use wire::keys::ApiKey;

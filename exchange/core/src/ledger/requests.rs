@@ -8,7 +8,7 @@
 //! succeed later. A rejection during admission or for lack of capacity leaves them unused. The engine keeps
 //! only recent keys, and relies on the gateway's on-disk index for evicted ones.
 
-use super::answers::{Rejection, Request, Sender};
+use super::responses::{Rejection, Request, Sender};
 use super::{Outcome, UsedId};
 use crate::exchange::{CommandContext, Exchange};
 use smallvec::SmallVec;

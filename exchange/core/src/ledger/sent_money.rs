@@ -4,9 +4,9 @@
 //! other cluster and posts it here. The hold has no timeout and the payer cannot void it, because the money
 //! may already have arrived.
 
-use super::answers::{Rejection, Request, Response, of_leg};
 use super::changes::Movement;
 use super::moved_accounts::add_original;
+use super::responses::{Rejection, Request, Response, of_leg};
 use super::transfers::HoldEnd;
 use super::{Hold, HoldKind, is_valid_name};
 use crate::exchange::{CommandContext, Exchange};

@@ -1,7 +1,7 @@
 //! Ledger settings that only a few accounts and participants have, and the operations by which an owner
 //! manages its accounts. Since rules version 6.
 
-use super::answers::{Rejection, Request, Response};
+use super::responses::{Rejection, Request, Response};
 use super::{AccountTerms, FIRST_ACCOUNT, Hold};
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::MAX_MONEY;
@@ -178,7 +178,7 @@ impl Exchange {
         };
         let action = request.operation.action;
         self.respond(context, request, Response::Executed, None, &body, |attached| {
-            super::answers::add_action(attached, action);
+            super::responses::add_action(attached, action);
         });
     }
 }

@@ -1,6 +1,6 @@
 //! How much of a limited store one participant may use.
 
-use crate::registry::Registry;
+use crate::collections::registry::Registry;
 use wire::ParticipantId;
 
 /// Shares a store's slots among participants by a dynamic threshold: a participant may take another slot only

@@ -1,7 +1,7 @@
 //! Stores the full strings of account names and open holds' ids that do not fit in their 20-byte keys
 //! ([`wire::strings`]).
 
-use super::answers::Request;
+use super::responses::Request;
 use crate::exchange::Exchange;
 use std::collections::BTreeMap;
 use wire::{AccountName, Attachments, ClOrdId, ParticipantId};

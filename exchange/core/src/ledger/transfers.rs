@@ -6,10 +6,10 @@
 //! changes anything, so a single rejected operation needs no rollback. The caller, `requests`, handles
 //! idempotency.
 
-use super::answers::{Rejection, Request, Response, add_label, of_leg};
 use super::balances::account_number;
 use super::changes::Movement;
 use super::moved_accounts::Received;
+use super::responses::{Rejection, Request, Response, add_label, of_leg};
 use super::{HOUSE_ACCOUNTS, Hold, HoldKind, is_valid_name, strings};
 use crate::exchange::{CommandContext, Exchange};
 use crate::limits::MAX_MONEY;

@@ -5,8 +5,8 @@
 use super::{CashRecord, Flag, SnapshotError, read_section, write_section};
 use crate::accounts::Cash;
 use crate::exchange::Exchange;
-use crate::expiry::Timer;
 use crate::ledger::{AccountTerms, FIRST_ACCOUNT, Hold, HoldKind, Outcome, UsedId};
+use crate::orders::expiry::Timer;
 use std::io::{self, Read, Write};
 use wire::batch::{ActionKind, Label, RefusalDetail};
 use wire::command::{AccountStatus, Overdraft};

@@ -10,9 +10,9 @@ mod write;
 use crate::accounts::HoldingId;
 use crate::audit::Violation;
 
-use crate::echoes::EchoId;
 use crate::limits::Limits;
-use crate::trades::TradeParty;
+use crate::orders::echoes::EchoId;
+use crate::orders::trades::TradeParty;
 use std::io::{self, Read, Write};
 use wire::command::{
     CancelOnDisconnect, InstrumentTerms, MassScope, Permission, RiskLimits, Side, Trading, Verification,

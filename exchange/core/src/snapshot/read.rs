@@ -9,16 +9,16 @@ use super::{
     read_record, read_section,
 };
 use crate::accounts::{Account, Cash, Currency, Holding, HoldingId, HoldingRow, Participant};
-use crate::cl_ord_ids::{ClOrdIdRef, ClOrdIdState, ClosedOrder, Evicted, FilledAmount};
-use crate::disconnects::CancelOnDisconnectState;
-use crate::echoes::EchoId;
 use crate::exchange::{Exchange, Scratch};
-use crate::expiry::Timer;
 use crate::instruments::LADDER_DIRECTIONS;
 use crate::limits::Limits;
+use crate::orders::cl_ord_ids::{ClOrdIdRef, ClOrdIdState, ClosedOrder, Evicted, FilledAmount};
+use crate::orders::echoes::EchoId;
+use crate::orders::expiry::Timer;
+use crate::orders::trades::Trade;
 use crate::orders::{LadderKind, Order, SessionLinks};
+use crate::sessions::disconnects::CancelOnDisconnectState;
 use crate::sessions::{DeliveryState, MovedSession, Owner, Session};
-use crate::trades::Trade;
 use book::Slot;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;

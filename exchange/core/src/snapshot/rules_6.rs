@@ -1,12 +1,12 @@
 //! Snapshot sections for the state of rules version 6, added in snapshot version 11.
 
 use super::{Flag, SnapshotError, read_record, read_section, write_section};
-use crate::calls::RunningCall;
-use crate::echoes::{EchoId, Echoes};
+use crate::auctions::calls::RunningCall;
 use crate::exchange::Exchange;
-use crate::keys::Key;
-use crate::prices::{DatedPrice, PriceState};
-use crate::protection::ProtectionState;
+use crate::instruments::prices::{DatedPrice, PriceState};
+use crate::orders::echoes::{EchoId, Echoes};
+use crate::quotes::protection::ProtectionState;
+use crate::sessions::keys::Key;
 use book::Slot;
 use std::collections::BTreeMap;
 use std::io::{self, Read, Write};

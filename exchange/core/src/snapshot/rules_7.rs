@@ -1,9 +1,9 @@
 //! Snapshot sections for the state of rules version 7, added in snapshot version 12.
 
 use super::{Flag, SnapshotError, read_section, write_section};
+use crate::administration::proposals::Proposal;
 use crate::exchange::Exchange;
-use crate::proposals::Proposal;
-use crate::protection::GroupState;
+use crate::quotes::protection::GroupState;
 use std::io::{self, Read, Write};
 use wire::command::RiskLimits;
 use wire::customers::CustomerTerms;

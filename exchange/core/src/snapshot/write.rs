@@ -8,10 +8,10 @@ use super::{
     UseRecord, VerificationRecord, write_section,
 };
 use crate::accounts::{Account, Cash, Currency, Holding, HoldingRow, Participant};
-use crate::cl_ord_ids::{ClOrdIdState, ClosedOrder, Evicted, FilledAmount, UsedClOrdId};
-use crate::disconnects::CancelOnDisconnectState;
 use crate::exchange::Exchange;
 use crate::orders::LadderKind;
+use crate::orders::cl_ord_ids::{ClOrdIdState, ClosedOrder, Evicted, FilledAmount, UsedClOrdId};
+use crate::sessions::disconnects::CancelOnDisconnectState;
 use crate::sessions::{DeliveryState, MovedSession, Owner, Session};
 use book::Slot;
 use std::io::{self, Write};

@@ -1,0 +1,135 @@
+//! Trading from ledger accounts, which are opened by name. Since rules version 6.
+//!
+//! Such an account has no stored trading record: its first orders create its holdings, and risk limits are
+//! stored only if an operator sets them. It can trade only instruments that check funds. Followers of the log
+//! track its balances from events, so every event about one of its orders includes them.
+
+use crate::accounts::{Account, Holding};
+use crate::exchange::{CommandContext, Exchange};
+use crate::instruments::MatchingTerms;
+use crate::ledger::FIRST_ACCOUNT;
+use crate::orders::echoes::EchoId;
+use crate::orders::{Addressee, Subject};
+use wire::command::{AccountStatus, Overdraft, Permission, RiskLimits};
+use wire::event::RejectReason;
+use wire::market::Balances;
+use wire::{AccountId, EventBody, InstrumentId, ParticipantId};
+
+impl Exchange {
+    /// Builds a temporary `Account` for an opened account, for the order checks. Returns `None` if the
+    /// account does not exist or opened accounts cannot trade this instrument.
+    #[inline(never)]
+    pub(crate) fn opened_trader(&self, number: AccountId, market: &MatchingTerms) -> Option<Account> {
+        let terms =
+            self.accounts.opened.terms(number).filter(|_| market.is_funded() && self.rules.has_assets())?;
+        let rights = self.accounts.opened_rights.get(&number).copied();
+        let is_limited = self.accounts.participant(terms.participant).is_some_and(|found| found.is_limited);
+        // Accounts with balance bounds and moved accounts may not trade. Fills cannot be rejected, so they
+        // could breach the bounds, and their proceeds would not be forwarded.
+        let has_bounds = |currency| self.ledger.settings.bounds.contains_key(&(number, currency));
+        let (defaults, fits_defaults) = self.default_limits(number, terms.participant, market.id);
+        let may_trade = (terms.status, terms.overdraft) == (AccountStatus::Open, Overdraft::Refused)
+            && !market.currencies().any(has_bounds)
+            && (rights.is_some() || !is_limited && fits_defaults);
+        let (limits, permission) = rights.unwrap_or((RiskLimits::default(), Permission::Trade));
+        let limits = if limits == RiskLimits::default() { defaults } else { limits };
+        let mut account = Account::new(terms.participant, limits);
+        account.permission = permission;
+        account.status = if may_trade { AccountStatus::Open } else { AccountStatus::Frozen };
+        Some(account)
+    }
+
+    /// Checks that an opened account has, or can get, a balance slot for each currency that its fills would
+    /// change.
+    #[inline(never)]
+    pub(crate) fn check_balance_places(
+        &self,
+        number: AccountId,
+        market: &MatchingTerms,
+    ) -> Result<(), RejectReason> {
+        let lacks_place =
+            market.currencies().any(|currency| self.accounts.opened.lacks_place(number, currency));
+        if lacks_place { Err(RejectReason::BookFull) } else { Ok(()) }
+    }
+
+    /// The owner of an account that can be used for trading: a configured account or, since rules version 6,
+    /// an opened one.
+    pub(crate) fn trading_owner(&self, account: AccountId) -> Option<ParticipantId> {
+        let terms =
+            self.accounts.terms(account).filter(|_| account < FIRST_ACCOUNT || self.rules.has_assets());
+        terms.map(|terms| terms.participant)
+    }
+
+    /// Records that an operator has set an account's risk limits or permission. If they differ from the
+    /// defaults (`restricts`), marks the owner as limited.
+    pub(crate) fn record_rights(&mut self, account: AccountId, restricts: bool) {
+        if account >= FIRST_ACCOUNT {
+            self.accounts.rights_of_opened(account);
+        }
+        let owner = self.trading_owner(account).filter(|_| restricts && self.rules.has_assets());
+        if let Some(found) = owner.and_then(|owner| self.accounts.participant_mut(owner).ok()) {
+            found.is_limited = true;
+        }
+    }
+
+    /// When rules version 6 is activated, marks a participant as limited if one of its accounts already has
+    /// non-default risk limits or a non-default trading permission.
+    pub(crate) fn find_limited_participants(&mut self) {
+        let restricts = |limits: &RiskLimits, permission| {
+            *limits != RiskLimits::default() || permission != Permission::Trade
+        };
+        let accounts = (0..).map(AccountId).zip(self.accounts.accounts.iter());
+        let general = accounts
+            .filter(|(_, found)| found.is_some_and(|found| restricts(&found.limits, found.permission)));
+        let own = self.accounts.rows.iter().filter(|row| {
+            let limits = self.accounts.own_limits(row).copied().unwrap_or_default();
+            restricts(&limits, row.permission.unwrap_or(Permission::Trade))
+        });
+        let limited: Vec<_> = general.map(|(account, _)| account).chain(own.map(|row| row.account)).collect();
+        limited.into_iter().for_each(|account| self.record_rights(account, true));
+    }
+
+    /// Whether the account has open orders or shares in any instrument.
+    pub(crate) fn has_orders_or_shares(&self, account: AccountId) -> bool {
+        let is_in_use = |holding: &Holding| holding.open_orders != 0 || holding.position != 0;
+        let mut holdings =
+            self.instruments.numbers().filter_map(|id| self.accounts.find_holding(account, id));
+        holdings.any(|id| is_in_use(self.accounts.holding(id)))
+    }
+
+    /// Reports an event about an order or trade. For an opened account, attaches its current balances.
+    #[inline(always)]
+    pub(crate) fn report_change<B: EventBody>(
+        &mut self,
+        context: &mut CommandContext<'_>,
+        addressee: Addressee,
+        Subject { account, instrument }: Subject,
+        body: &B,
+    ) {
+        if account < FIRST_ACCOUNT {
+            return self.report_order(context, addressee, body);
+        }
+        let echo = self.with_balances(addressee.echo, account, instrument);
+        self.report_order(context, Addressee { session: addressee.session, echo }, body);
+        self.echoes.release(echo);
+    }
+
+    /// Returns the order's attachments extended with its account's balances. The caller must release the
+    /// returned reference.
+    #[inline(never)]
+    fn with_balances(&mut self, echo: EchoId, account: AccountId, instrument: InstrumentId) -> EchoId {
+        let market = self.instruments.existing(instrument).market;
+        // In an instrument that does not check funds, the order's account id may be arbitrary, so attach no
+        // balances.
+        if !market.is_funded() {
+            self.echoes.share(echo);
+            return echo;
+        }
+        let balance = |currency| {
+            let cash = self.accounts.cash(account, currency);
+            [cash.available, cash.withheld]
+        };
+        let base = if market.has_base() { balance(market.base) } else { Default::default() };
+        self.echoes.with_value(echo, &Balances { quote: balance(market.currency), base })
+    }
+}

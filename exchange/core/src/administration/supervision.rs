@@ -1,0 +1,188 @@
+//! Market supervision: cancels on behalf of participants, the kill switch, verification, and the end of the
+//! trading day.
+
+use crate::auctions::phases::reject_command;
+use crate::exchange::{CommandContext, Exchange};
+use crate::instruments::Instrument;
+use crate::orders::Order;
+use crate::orders::cl_ord_ids::ClOrdIdState;
+use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
+use crate::orders::mass_cancel::OrderScope;
+use wire::command::{
+    CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification, Trading,
+    Verification,
+};
+use wire::event::{
+    CancelReason, DayEnded, MassCancelledFor, RejectReason, TradingChanged, TradingDayBegan,
+    VerificationChanged,
+};
+use wire::extension::IdCheck;
+use wire::{AccountId, ClOrdId, CommandKind, InstrumentId, ParticipantId, SessionId};
+
+impl Exchange {
+    /// Cancels one order, found by its session and ClOrdID.
+    pub(crate) fn cancel_for(&mut self, command: &CancelFor, context: &mut CommandContext<'_>) {
+        let CancelFor { session, cl_ord_id, act } = *command;
+        let key = self.cl_ord_ids.key(session, cl_ord_id);
+        // Under rules version 1, only the order's current ClOrdID identifies it.
+        let is_former = |id| matches!(self.cl_ord_ids.get(id).state, ClOrdIdState::Redirect(_));
+        let used =
+            if !self.rules.former_ids_find_the_order() && self.cl_ord_ids.find(&key).is_some_and(is_former) {
+                ClOrdIdUse::Unused
+            } else {
+                self.look_up(&key, IdCheck::default())
+            };
+        let slot = match used {
+            ClOrdIdUse::Order(KnownOrder::Open(slot)) => slot,
+            ClOrdIdUse::Order(KnownOrder::Closed(_)) | ClOrdIdUse::Ended(_) => {
+                return reject_command(CommandKind::CancelFor, RejectReason::TooLate, context);
+            }
+            ClOrdIdUse::Unused | ClOrdIdUse::Unchecked => {
+                return reject_command(CommandKind::CancelFor, RejectReason::UnknownOrder, context);
+            }
+        };
+        self.cancel_resting(slot, CancelReason::Operator, ClOrdId::default(), context);
+        announce_mass_cancel(MassScope::Session, session.0, 1, act, context);
+    }
+
+    /// Executes an operator's mass cancel, which can affect the orders of any session.
+    pub(crate) fn mass_cancel_for(&mut self, command: &MassCancelFor, context: &mut CommandContext<'_>) {
+        let MassCancelFor { scope, subject, act, .. } = *command;
+        let reason = CancelReason::Operator;
+        let count = match scope {
+            MassScope::Everything => self.cancel_all(OrderScope::All, context, |_| Some(reason)),
+            MassScope::Instrument => {
+                self.cancel_all(OrderScope::Instrument(InstrumentId(subject)), context, |_| Some(reason))
+            }
+            MassScope::Session => {
+                self.cancel_all(OrderScope::Session(SessionId(subject)), context, |_| Some(reason))
+            }
+            MassScope::Participant => self.cancel_orders_of(ParticipantId(subject), reason, context),
+            MassScope::Account => self.cancel_orders_for(AccountId(subject), reason, context),
+        };
+        announce_mass_cancel(scope, subject, count, act, context);
+    }
+
+    /// Sets or clears the operators' kill switch for a participant. Stopping a participant cancels all its
+    /// orders.
+    pub(crate) fn set_trading(&mut self, command: &SetTrading, context: &mut CommandContext<'_>) {
+        let SetTrading { participant, trading, act, .. } = *command;
+        match self.accounts.participant_mut(participant) {
+            Ok(found) => found.trading = trading,
+            Err(reason) => return reject_command(CommandKind::SetTrading, reason, context),
+        }
+        if trading == Trading::Stopped {
+            self.cancel_orders_of(participant, CancelReason::ParticipantStopped, context);
+        }
+        context.events.announce(&TradingChanged { participant, trading, reserved: [0; 3], act });
+    }
+
+    pub(crate) fn set_verification(&mut self, command: &SetVerification, context: &mut CommandContext<'_>) {
+        let SetVerification { participant, verification, act, .. } = *command;
+        match self.accounts.participant_mut(participant) {
+            Ok(found) => found.verification = verification,
+            Err(reason) => return reject_command(CommandKind::SetVerification, reason, context),
+        }
+        if verification == Verification::Suspended {
+            self.cancel_orders_of(participant, CancelReason::ParticipantStopped, context);
+        }
+        context.events.announce(&VerificationChanged { participant, verification, reserved: [0; 3], act });
+    }
+
+    fn cancel_orders_of(
+        &mut self,
+        participant: ParticipantId,
+        reason: CancelReason,
+        context: &mut CommandContext<'_>,
+    ) -> u32 {
+        self.with_owners(participant, |exchange, owners| {
+            let scope = if exchange.have_all_orders(owners, participant) {
+                OrderScope::Sessions(owners)
+            } else {
+                OrderScope::All
+            };
+            exchange.cancel_all(scope, context, |order| (order.participant == participant).then_some(reason))
+        })
+    }
+
+    fn cancel_orders_for(
+        &mut self,
+        account: AccountId,
+        reason: CancelReason,
+        context: &mut CommandContext<'_>,
+    ) -> u32 {
+        let choice = |order: &Order| ({ order.view.account } == account).then_some(reason);
+        let Some(participant) = self.accounts.terms(account).map(|terms| terms.participant) else {
+            return self.cancel_all(OrderScope::SessionsOrUnchecked(&[]), context, choice);
+        };
+        self.with_owners(participant, |exchange, owners| {
+            let is_complete = exchange.have_all_orders(owners, participant);
+            let scope = if is_complete { OrderScope::SessionsOrUnchecked(owners) } else { OrderScope::All };
+            exchange.cancel_all(scope, context, choice)
+        })
+    }
+
+    /// Handles the log's clock being set back to `now`: past events with a later timestamp are treated as
+    /// having happened at `now`. Orders and holds keep the expiry times that were reported to their owners.
+    pub(crate) fn reset_time(&mut self, now: wire::Nanos) {
+        self.day_began = self.day_began.min(now);
+        self.sessions.reset_time(now);
+        self.disconnects.reset_time(now);
+        self.reset_call_times(now);
+    }
+
+    /// Ends the trading day: ClOrdIDs, trades and day volumes are cleared.
+    pub(crate) fn end_day(&mut self, command: &EndDay, context: &mut CommandContext<'_>) {
+        for id in self.instruments.numbers() {
+            let is_closing = |found: &Instrument| {
+                found.market.phase == Phase::ClosingAuction && found.prices.call.is_some()
+            };
+            if context.is_from_calendar() && self.instruments.get(id).is_some_and(is_closing) {
+                self.change_phase(id, Phase::Closed, command.act, context);
+            }
+        }
+        let may_be_halted = self.rules.halts_outlast_the_calendar();
+        let is_halted = |found: &Instrument| may_be_halted && found.market.phase == Phase::Halted;
+        if self.instruments.iter().any(|found| found.market.phase != Phase::Closed && !is_halted(found)) {
+            return reject_command(CommandKind::EndDay, RejectReason::MarketNotClosed, context);
+        }
+        for id in self.instruments.numbers() {
+            if self.instruments.get(id).is_some_and(is_halted) {
+                self.cancel_after_close(id, context);
+            }
+        }
+        if self.rules.busts_restore_prices() {
+            self.instruments.iter_mut().for_each(|found| found.settle_prices(self.trades.last, self.rules));
+        }
+        if self.echoes.is_in_use() {
+            for party in self.trades.iter().flat_map(|trade| [&trade.buyer, &trade.seller]) {
+                self.echoes.release(party.echo);
+            }
+        }
+        self.accounts.end_day();
+        self.trades.end_day();
+        if self.rules.frees_holdings() {
+            self.accounts.free_unused_holdings();
+        }
+        self.cl_ord_ids.end_day();
+        if self.rules.forgets_old_ids() {
+            self.begin_eviction(context.seq);
+        }
+        context.events.announce(&DayEnded { act: command.act });
+        if self.rules.announces_trading_days() {
+            self.day_began = context.timestamp;
+            context.events.announce(&TradingDayBegan { since: context.timestamp });
+        }
+    }
+}
+
+fn announce_mass_cancel(
+    scope: MassScope,
+    subject: u32,
+    count: u32,
+    act: OperatorAction,
+    context: &mut CommandContext<'_>,
+) {
+    let body = MassCancelledFor { scope, reserved: [0; 3], subject, count, reserved2: [0; 4], act };
+    context.events.announce(&body);
+}

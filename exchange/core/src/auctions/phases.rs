@@ -1,0 +1,156 @@
+//! Trading phases: the allowed transitions, and their effect on open orders.
+
+use crate::auctions::calls::phase_after;
+use crate::exchange::{CommandContext, Exchange};
+use crate::orders::LadderKind;
+use book::Slot;
+use wire::command::{OperatorAction, Phase, SetPhase, TimeInForce};
+use wire::event::{PhaseChanged, RejectReason};
+use wire::operators::KeepHalts;
+use wire::{CommandKind, ExtraCommandKind, InstrumentId};
+
+/// The rulebook's table of phase changes.
+fn is_reachable(from: Phase, to: Phase) -> bool {
+    use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
+    match from {
+        Closed => matches!(to, PreOpen | OpeningAuction | Continuous | Halted),
+        PreOpen => matches!(to, OpeningAuction | Continuous | Closed | Halted),
+        OpeningAuction => matches!(to, Continuous | Closed | Halted),
+        Continuous => matches!(to, ClosingAuction | Closed | Halted),
+        ClosingAuction => matches!(to, Closed | Halted),
+        Halted => to != Halted,
+    }
+}
+
+impl Exchange {
+    /// Changes the phase of one instrument, or of all that allow this change.
+    pub(crate) fn set_phase(&mut self, command: &SetPhase, context: &mut CommandContext<'_>) {
+        let SetPhase { instrument, phase, act, .. } = *command;
+        let has_moved = if instrument == InstrumentId::ALL {
+            let mut move_all = |exchange: &mut Self| {
+                let all = exchange.instruments.numbers();
+                all.fold(false, |moved, id| exchange.move_instrument(id, phase, act, context) | moved)
+            };
+            if phase == Phase::Closed { self.closing_all(move_all) } else { move_all(self) }
+        } else if self.instruments.get(instrument).is_some() {
+            self.move_instrument(instrument, phase, act, context)
+        } else {
+            return reject_command(CommandKind::SetPhase, RejectReason::UnknownInstrument, context);
+        };
+        if !has_moved {
+            reject_command(CommandKind::SetPhase, RejectReason::PhaseNotReachable, context);
+        }
+    }
+
+    /// Applies a phase command to one instrument. Returns false if the instrument is unknown or delisted, or
+    /// the transition is not allowed.
+    fn move_instrument(
+        &mut self,
+        id: InstrumentId,
+        phase: Phase,
+        act: OperatorAction,
+        context: &mut CommandContext<'_>,
+    ) -> bool {
+        let is_listed = |_: &_| !self.instruments.is_delisted(id);
+        let Some(instrument) = self.instruments.get(id).filter(is_listed) else { return false };
+        let (from, is_ending) = (instrument.market.phase, instrument.prices.call.is_some());
+        let is_scheduled = context.is_from_calendar() && self.rules.halts_outlast_the_calendar();
+        // If the closing auction is due before a running call (such as a volatility interruption) ends, that
+        // call becomes the closing auction.
+        let merges = is_ending && from != Phase::ClosingAuction && phase == Phase::ClosingAuction;
+        let keeps_halts = self.rules.can_keep_halts() && context.attachments.value::<KeepHalts>().is_some();
+        if (is_scheduled || keeps_halts) && from == Phase::Halted {
+            if phase == Phase::Closed {
+                self.cancel_after_close(id, context);
+            }
+        } else if is_scheduled && from.is_call() && phase == phase_after(from) {
+            if !is_ending {
+                self.begin_call_end(id, act, context);
+            }
+        } else if is_reachable(from, phase) || merges {
+            self.change_phase(id, phase, act, context);
+        } else {
+            return false;
+        }
+        true
+    }
+
+    pub(crate) fn change_phase(
+        &mut self,
+        id: InstrumentId,
+        phase: Phase,
+        act: OperatorAction,
+        context: &mut CommandContext<'_>,
+    ) {
+        self.check_market_buys(id, context);
+        let instrument = self.instruments.existing(id);
+        let before = std::mem::replace(&mut instrument.market.phase, phase);
+        instrument.terms.phase = phase;
+        instrument.prices.call = None;
+        context.events.announce(&PhaseChanged { instrument: id, phase, before, reserved: [0; 2], act });
+        match phase {
+            Phase::Continuous => {
+                self.uncross(id, context);
+                self.cancel_after_opening(id, context);
+                let instrument = *self.instruments.existing(id);
+                context.traded_range = (instrument.last.0 != 0).then_some((instrument.last, instrument.last));
+                self.trigger_stops(&instrument.market, context);
+            }
+            Phase::ClosingAuction => self.join_closing_auction(id),
+            Phase::Halted => {
+                self.pull_at_halt(id, context);
+                if before == Phase::ClosingAuction {
+                    self.leave_closing_auction(id);
+                }
+            }
+            Phase::Closed => {
+                if before == Phase::ClosingAuction {
+                    self.uncross(id, context);
+                }
+                self.cancel_after_close(id, context);
+            }
+            Phase::PreOpen | Phase::OpeningAuction => {}
+        }
+    }
+
+    /// Moves the orders for the closing auction into the book, in the order of their queue.
+    fn join_closing_auction(&mut self, id: InstrumentId) {
+        let market = self.instruments.existing(id).market;
+        while let Some(level) = self.orders.level_at(market.at_close(), 0) {
+            self.move_order(level.first(), LadderKind::Book, &market);
+        }
+    }
+
+    /// Moves at-the-close orders from the book back to their waiting queue, by ascending order id.
+    fn leave_closing_auction(&mut self, id: InstrumentId) {
+        let market = self.instruments.existing(id).market;
+        let levels = market.ladders().flat_map(|ladder| self.orders.levels(ladder));
+        let slots = levels.flat_map(|level| self.orders.queue(level));
+        let mut leaving: Vec<_> = slots
+            .filter(|slot: &Slot| {
+                let order = self.orders.order(*slot);
+                order.ladder == LadderKind::Book && order.terms().time_in_force == TimeInForce::AtTheClose
+            })
+            .map(|slot| (self.orders.record(slot).id(), slot))
+            .collect();
+        leaving.sort_unstable();
+        for (_, slot) in leaving {
+            self.move_order(slot, LadderKind::AtClose, &market);
+        }
+    }
+}
+
+/// Emits the rejection of an administrative command.
+pub(crate) fn reject_command(kind: CommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
+    let body = wire::event::AdministrationRefused { kind: kind as u8, reason, reserved: [0; 6] };
+    context.events.announce(&body);
+}
+
+/// Emits the rejection of an administrative `ExtraCommand`, a kind added in rules version 6 or later.
+pub(crate) fn reject_extra(kind: ExtraCommandKind, reason: RejectReason, context: &mut CommandContext<'_>) {
+    context.events.announce(&wire::event::AdministrationRefused {
+        kind: kind as u8,
+        reason,
+        reserved: [0; 6],
+    });
+}

@@ -1,0 +1,166 @@
+//! Cancels and replaces on the fast path. They must give the same result as
+//! [`crate::orders::cancel_replace`], which defines the rules. Each function checks everything before its
+//! first change, so that it can still fall back to the general path.
+
+use super::{Reservation, funds, is_plain, require, stays};
+use crate::accounts::settlement::small_value;
+use crate::exchange::Exchange;
+use crate::machine::Sequenced;
+use crate::orders::checks::RiskRequest;
+use crate::orders::cl_ord_ids::ClOrdIdState;
+use crate::orders::echoes::EchoId;
+use crate::sink::EventSink;
+use book::Slot;
+use wire::command::{CancelOrder, ReplaceOrder, Side};
+use wire::event::{CancelReason, Cancelled, OrderStatus, OrderView, Replaced};
+use wire::extension::IdCheck;
+use wire::{ClOrdId, InstrumentId, Qty, Seq, SessionId};
+
+impl Exchange {
+    /// Finds the open order whose current ClOrdID is `name`, provided that its instrument and side match the
+    /// request and it has no attachments to echo.
+    #[inline(always)]
+    fn named_order(
+        &self,
+        now: Seq,
+        session: SessionId,
+        name: &ClOrdId,
+        instrument: InstrumentId,
+        side: Side,
+    ) -> Option<Slot> {
+        let slot = self.cl_ord_ids.open_slot(self.cl_ord_ids.find_probable(
+            self.probably_named(now),
+            session,
+            name,
+        )?)?;
+        let order = self.orders.get(slot)?;
+        require!((order.instrument(), order.side()) == (instrument, side) && order.echo == EchoId::NONE);
+        Some(slot)
+    }
+
+    #[inline(never)]
+    pub(super) fn cancel_fast(
+        &mut self,
+        command: &CancelOrder,
+        input: &Sequenced<'_>,
+        check: IdCheck,
+        events: &mut EventSink,
+    ) -> Option<()> {
+        self.finish_changes(input.at.seq);
+        let CancelOrder { session, instrument, side, .. } = *command;
+        self.sessions.owned(session, input.sender())?;
+        let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
+        let slot = self.named_order(input.at.seq, session, &command.orig_cl_ord_id, instrument, side)?;
+        let order = self.orders.record(slot);
+        let (market, leaves) = (&self.instruments.near(instrument)?.market, order.leaves());
+        require!(market.is_funded() && market.phase == wire::command::Phase::Continuous);
+        let funds = funds(market, order.fees, self.orders.funded_at(slot), leaves)?;
+        let withheld = self.accounts.withheld(market, order.account, side, funds, leaves)?;
+
+        let released = Reservation { amount: withheld.amount.wrapping_neg(), ..withheld };
+        self.accounts.change_open(order.holding, side, leaves.0.cast_signed().wrapping_neg(), -1, released);
+        let report = self.sessions.answer(session, command.client_seq);
+        events.emit_with(
+            session,
+            report,
+            #[inline(always)]
+            || Cancelled {
+                order: OrderView {
+                    status: OrderStatus::Cancelled,
+                    leaves: Qty(0),
+                    ..self.orders.order(slot).view
+                },
+                request: command.cl_ord_id,
+                reason: CancelReason::Requested,
+                reserved: [0; 3],
+            },
+        );
+        self.sessions.copy_last(events, session);
+        self.cl_ord_ids.close(order.cl_ord_id_ref, OrderStatus::Cancelled, &order.without_rare_terms().view);
+        let state = ClOrdIdState::Redirect(order.cl_ord_id_ref);
+        self.cl_ord_ids.insert_at(vacancy, session, &command.cl_ord_id, order.id(), state, input.at.seq);
+        self.discard_order(slot);
+        Some(())
+    }
+
+    /// Executes a replace on the fast path. Returns `None` with nothing changed if the general path is
+    /// needed, for example because the new price would trade.
+    #[inline(never)]
+    pub(super) fn replace_fast(
+        &mut self,
+        command: &ReplaceOrder,
+        input: &Sequenced<'_>,
+        check: IdCheck,
+        events: &mut EventSink,
+    ) -> Option<()> {
+        self.finish_changes(input.at.seq);
+        let ReplaceOrder { session, ref terms, .. } = *command;
+        let (side, price, qty) = (terms.side, terms.price, terms.qty);
+        require!(self.accounts.may_trade(self.sessions.owned(session, input.sender())?.participant));
+        let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
+        let slot =
+            self.named_order(input.at.seq, session, &command.orig_cl_ord_id, terms.instrument, side)?;
+        let record = self.orders.record(slot);
+        require!(!record.has_rare_terms());
+        let order = record.without_rare_terms();
+        let own = order.terms();
+        require!(is_plain(terms) && stays(terms) && is_plain(own) && stays(own));
+        require!(!order.id().is_quote() && qty > { order.view.cum });
+        let (instrument, level) = self.allowed_terms(terms)?;
+        let market = &instrument.market;
+        require!(!self.orders.reaches(market.book(side.opposite()), level));
+
+        let (account, before, leaves) =
+            (order.view.account, order.leaves(), Qty(qty.0 - { order.view.cum }.0));
+        let withheld = |price, qty| {
+            self.accounts.withheld(market, account, side, funds(market, order.fees, price, qty)?, qty)
+        };
+        let (held, needed) = (withheld(order.funded_at, before)?, withheld(price, leaves)?);
+        let more = Reservation { amount: needed.amount - held.amount, ..needed };
+        let request = RiskRequest {
+            side,
+            qty,
+            value: small_value(market, price, qty)?.into(),
+            open: leaves,
+            before: Some(before),
+        };
+        self.accounts.allows(market, account, order.holding, request, more)?;
+        let (ladder, keeps_priority) = (market.book(side), price == { own.price } && qty < { own.qty });
+
+        self.accounts.change_open(
+            order.holding,
+            side,
+            leaves.0.wrapping_sub(before.0).cast_signed(),
+            0,
+            more,
+        );
+        let (former_id, record) = (record.cl_ord_id_ref, self.orders.record_mut(slot));
+        record.replace(terms, leaves, command.cl_ord_id);
+        events.emit_with(
+            session,
+            self.sessions.answer(session, command.client_seq),
+            #[inline(always)]
+            || Replaced {
+                order: record.without_rare_terms().view,
+                orig_cl_ord_id: command.orig_cl_ord_id,
+                reserved: [0; 4],
+            },
+        );
+        self.sessions.copy_last(events, session);
+        let state = ClOrdIdState::Open(slot);
+        let used =
+            self.cl_ord_ids.insert_at(vacancy, session, &command.cl_ord_id, record.id(), state, input.at.seq);
+        self.cl_ord_ids.set_state(former_id, ClOrdIdState::Redirect(used));
+        record.cl_ord_id_ref = used;
+        if keeps_priority {
+            self.orders.reduce(slot, Qty(before.0 - leaves.0));
+        } else {
+            self.session_orders.remove(slot, &mut self.orders);
+            self.session_orders.insert(slot, &mut self.orders);
+            self.orders.leave(slot);
+            self.orders.resize(slot, leaves);
+            self.orders.join(slot, ladder, level);
+        }
+        Some(())
+    }
+}

@@ -1,0 +1,172 @@
+//! Executes and settles one match on the fast path, with the same result as [`crate::orders::matching`] and
+//! [`crate::accounts::settlement`]. Amounts are computed in 64 bits before anything changes, so an overflow
+//! simply falls back to the general path.
+
+use super::{funds, require};
+use crate::accounts::Accounts;
+use crate::accounts::settlement::{small_fee, small_value};
+use crate::exchange::Exchange;
+use crate::instruments::MatchingTerms;
+use crate::orders::Order;
+use crate::orders::echoes::EchoId;
+use crate::orders::trades::{Trade, TradeParty};
+use crate::sessions::Sessions;
+use crate::sink::EventSink;
+use book::Slot;
+use wire::event::{Filled, Liquidity, OrderStatus};
+use wire::extension::LastReport;
+use wire::{Money, OrderId, Outbound, Price, Qty, TradeId};
+
+/// What both sides of a match have in common.
+#[derive(Clone, Copy)]
+struct Common {
+    trade: TradeId,
+    price: Price,
+    qty: Qty,
+    value: i64,
+    /// The part of the buyer's reservation that this fill releases.
+    released: i64,
+}
+
+/// The details of a match that differ between its two sides.
+#[derive(Clone, Copy)]
+struct Own {
+    contra: OrderId,
+    liquidity: Liquidity,
+    rate: i32,
+    fee: i64,
+    /// The index of this side's balance in the cash table.
+    balance: usize,
+}
+
+impl Exchange {
+    /// Whether an incoming order's matches may take the fast path.
+    #[inline(always)]
+    pub(crate) fn may_match_fast(&self, taker: &Order, market: &MatchingTerms) -> bool {
+        self.uses_fast_path()
+            && market.is_funded()
+            && self.sessions.acts_for_none()
+            && self.may_fill_fast(taker)
+    }
+
+    #[inline(always)]
+    fn may_fill_fast(&self, order: &Order) -> bool {
+        order.echo == EchoId::NONE && !order.id().is_quote() && self.sessions.is_near(order.session)
+    }
+
+    /// Executes one match and returns whether the maker is still open, or `None` if the general path is
+    /// needed. `BUYS` says whether the taker is the buyer.
+    #[inline(always)]
+    pub(crate) fn match_fast<const BUYS: bool>(
+        &mut self,
+        taker: &mut Order,
+        slot: Slot,
+        price: Price,
+        qty: Qty,
+        market: &MatchingTerms,
+        events: &mut EventSink,
+    ) -> Option<bool> {
+        let maker = &mut self.orders.order(slot);
+        require!(self.may_fill_fast(maker));
+        let value = small_value(market, price, qty)?;
+        let own = |order: &Order, contra: &Order, liquidity, rate| {
+            let balance = self.accounts.cash.position(order.view.account, market.currency)?;
+            Some(Own { contra: contra.id(), liquidity, rate, fee: small_fee(value, rate)?, balance })
+        };
+        let made = own(maker, taker, Liquidity::Maker, maker.fees.maker_against(taker.fees))?;
+        let taken = own(taker, maker, Liquidity::Taker, taker.fees.taker)?;
+        let (buyer, fee) = if BUYS { (&*taker, taken.fee) } else { (&*maker, made.fee) };
+        let withheld = |qty| funds(market, buyer.fees, buyer.funded_at, qty);
+        let released = withheld(buyer.leaves())? - withheld(Qty(buyer.leaves().0 - qty.0))?;
+        // The reservation must cover the fill. An incoming market buy reserves nothing, so it falls back to
+        // the general path, which checks its balance.
+        require!(released >= value.checked_add(fee)?);
+
+        let common = Common { trade: self.trades.next(), price, qty, value, released };
+        self.settle_oldest_trade();
+        let Self { accounts, sessions, orders, trades, .. } = self;
+        let made_by = fill::<BUYS, false>(maker, common, made, market, accounts, sessions, events);
+        let taken_by = fill::<BUYS, true>(taker, common, taken, market, accounts, sessions, events);
+        accounts.collect_fee(market, i128::from(made.fee) + i128::from(taken.fee));
+        let sides = [(&*maker, made.rate, made.fee, made_by), (&*taker, taken.rate, taken.fee, taken_by)];
+        let party = |is_taker: bool| {
+            let (order, rate, fee, execution) = sides[usize::from(is_taker)];
+            TradeParty {
+                order: order.id(),
+                session: order.session,
+                account: order.view.account,
+                holding: order.holding,
+                cl_ord_id: order.view.cl_ord_id,
+                echo: EchoId::NONE,
+                rate,
+                fee: Money(fee.into()),
+                execution,
+                told_by: LastReport::Fill,
+            }
+        };
+        trades.record(|trade| Trade {
+            trade,
+            instrument: market.id,
+            busted: false,
+            price,
+            qty,
+            buyer: party(BUYS),
+            seller: party(!BUYS),
+        });
+        if maker.leaves() > Qty(0) {
+            orders.record_mut(slot).set_filled(&maker.view);
+            orders.fill(slot, qty);
+            return Some(true);
+        }
+        self.cl_ord_ids.close(maker.cl_ord_id_ref, OrderStatus::Filled, &maker.view);
+        self.discard_order(slot);
+        Some(false)
+    }
+}
+
+/// Fills, settles and reports one side of a match. Returns the event number of the fill report.
+#[inline(always)]
+fn fill<const TAKER_BUYS: bool, const IS_TAKER: bool>(
+    order: &mut Order,
+    Common { trade, price, qty, value, released }: Common,
+    own: Own,
+    market: &MatchingTerms,
+    accounts: &mut Accounts,
+    sessions: &mut Sessions,
+    events: &mut EventSink,
+) -> Outbound {
+    order.fill(price, qty);
+    let cash = accounts.cash.at_mut(own.balance);
+    let holding = &mut accounts.rows[order.holding.number() as usize].holding;
+    let shares = if market.has_base() { 0 } else { i128::from(qty.0) };
+    let is_buy = TAKER_BUYS == IS_TAKER;
+    if is_buy {
+        cash.withheld.0 -= i128::from(released);
+        cash.available.0 += i128::from(released.wrapping_sub(value)) - i128::from(own.fee);
+        holding.open_buys.0 -= qty.0;
+        holding.position += shares;
+    } else {
+        cash.available.0 += i128::from(value) - i128::from(own.fee);
+        holding.open_sells.0 -= qty.0;
+        holding.position -= shares;
+    }
+    holding.day_volume += qty.0;
+    holding.open_orders -= u32::from(order.leaves() == Qty(0));
+    if market.has_base() {
+        accounts.deliver_base(market, order.view.account, order.side(), qty);
+    }
+    let execution = events.outbound();
+    let session = order.session;
+    crate::sink::emit_about(events, session, sessions.next_report(session), &order.view, |order| Filled {
+        order,
+        last_price: price,
+        last_qty: qty,
+        trade,
+        contra: own.contra,
+        fee: Money(own.fee.into()),
+        liquidity: own.liquidity,
+        reserved: [0; 7],
+    });
+    sessions.copy_last(events, session);
+    execution
+}

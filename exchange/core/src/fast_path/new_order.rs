@@ -1,0 +1,122 @@
+//! New limit orders on the fast path, with the same result as [`crate::orders::new_order`], which defines the
+//! rules. A day or good-till-cancel order that does not cross is written straight into the book. Any other
+//! accepted order goes to the regular matching code.
+
+use super::{funds, is_plain, require, stays};
+use crate::accounts::HoldingId;
+use crate::accounts::settlement::small_value;
+use crate::exchange::{CommandContext, Exchange};
+use crate::machine::Sequenced;
+use crate::orders::checks::RiskRequest;
+use crate::orders::cl_ord_ids::{ClOrdIdRef, ClOrdIdState};
+use crate::orders::echoes::EchoId;
+use crate::orders::expiry::Timer;
+use crate::orders::new_order::{Arrival, new_view};
+use crate::orders::open_orders::OrderRecord;
+use crate::orders::{LadderKind, Order, SessionLinks};
+use crate::sink::EventSink;
+use wire::command::{NewOrder, PostOnly, TimeInForce};
+use wire::event::Accepted;
+use wire::extension::IdCheck;
+use wire::market::Fees;
+use wire::{OrderId, ParticipantId};
+
+impl Exchange {
+    #[inline(never)]
+    pub(super) fn enter_fast(
+        &mut self,
+        command: &NewOrder,
+        input: &Sequenced<'_>,
+        check: IdCheck,
+        events: &mut EventSink,
+    ) -> Option<()> {
+        let NewOrder { session, ref terms, account, .. } = *command;
+        require!(is_plain(terms) && (stays(terms) || terms.time_in_force == TimeInForce::ImmediateOrCancel));
+        let participant = self.sessions.owned(session, input.sender())?.participant;
+        require!(self.accounts.may_trade(participant) && !self.sessions.copies.has_any(session));
+        let (instrument, level) = self.allowed_terms(terms)?;
+        let (market, side, price, qty) = (&instrument.market, terms.side, terms.price, terms.qty);
+        let only_rests = stays(terms) && !self.orders.reaches(market.book(side.opposite()), level);
+        require!(only_rests || terms.post_only == PostOnly::No);
+        let taken = self.orders.len() + self.session_orders.count_of_participant(participant) as usize;
+        require!(taken < self.limits.most_open_orders() as usize && !self.orders.is_full());
+
+        let holding = self.accounts.find_recent_holding(account, market.id)?;
+        let fees = self.fees_for(market, participant);
+        let withheld =
+            self.accounts.withheld(market, account, side, funds(market, fees, price, qty)?, qty)?;
+        let request = RiskRequest {
+            side,
+            qty,
+            value: small_value(market, price, qty)?.into(),
+            open: qty,
+            before: None,
+        };
+        require!(
+            self.accounts.allows(market, account, holding, request, withheld)?.participant == participant
+        );
+        let ladder = market.book(side);
+        let vacancy = self.vacancy_for(session, &command.cl_ord_id, check)?;
+
+        self.accounts.set_recent(account, terms.instrument, holding);
+        self.accounts.change_open(holding, side, qty.0.cast_signed(), 1, withheld);
+        let id = OrderId(input.at.seq.0);
+        events.emit_with(session, self.sessions.answer(session, command.client_seq), || Accepted {
+            order: new_view(id, command.terms, command.cl_ord_id, command.account),
+        });
+        self.sessions.copy_last(events, session);
+        let state = if only_rests {
+            ClOrdIdState::Open(self.orders.next_slot())
+        } else {
+            ClOrdIdState::Redirect(ClOrdIdRef::NONE)
+        };
+        let used = self.cl_ord_ids.insert_at(vacancy, session, &command.cl_ord_id, id, state, input.at.seq);
+        if only_rests {
+            let slot = self.orders.insert_with(
+                #[inline(always)]
+                move || OrderRecord::plain(&limit_order(command, id, participant, fees, holding, used)),
+                qty,
+                qty,
+                participant.0,
+            );
+            self.orders.prefetch_vacant();
+            self.session_orders.insert(slot, &mut self.orders);
+            self.orders.join(slot, ladder, level);
+        } else {
+            let market = self.instruments.existing(terms.instrument).market;
+            self.route_order(
+                &mut limit_order(command, id, participant, fees, holding, used),
+                &market,
+                Arrival::New,
+                &mut CommandContext::new(input, events),
+            );
+        }
+        Some(())
+    }
+}
+
+#[inline(always)]
+fn limit_order(
+    command: &NewOrder,
+    id: OrderId,
+    participant: ParticipantId,
+    fees: Fees,
+    holding: HoldingId,
+    cl_ord_id_ref: ClOrdIdRef,
+) -> Order {
+    Order {
+        view: new_view(id, command.terms, command.cl_ord_id, command.account),
+        limit: command.terms.price,
+        funded_at: command.terms.price,
+        fees,
+        echo: EchoId::NONE,
+        session: command.session,
+        participant,
+        cl_ord_id_ref,
+        holding,
+        timer: Timer::NONE,
+        session_links: SessionLinks::NONE,
+        ladder: LadderKind::Book,
+        lost_cl_ord_id: false,
+    }
+}

@@ -1,0 +1,144 @@
+//! Participant-wide client requests: listing or cancelling orders across all its sessions and API keys, and
+//! the participant's own kill switch.
+
+use crate::exchange::{CommandContext, Exchange};
+use crate::orders::Order;
+use crate::orders::mass_cancel::OrderScope;
+use book::Slot;
+use wire::attachment::{CancelAfter, KillSwitch, NamedOrder, ShortSale};
+use wire::command::{MassCancel, MassScope};
+use wire::event::{CancelReason, MassCancelled, MassStatusReported, RejectReason};
+use wire::{AttachmentBuffer, ClOrdId, ParticipantId, SessionId};
+
+impl Exchange {
+    /// Checks that the session may ask for all orders of its participant.
+    pub(crate) fn check_participant_scope(&self, session: SessionId) -> Result<(), RejectReason> {
+        if !self.rules.has_participant_scope() {
+            Err(RejectReason::UnsupportedOrder)
+        } else if self.sessions.copies.has_any(session) {
+            // A drop copy session may see only what an operator subscribed it to, which can be less than all
+            // the participant's orders.
+            Err(RejectReason::DropCopyOnly)
+        } else {
+            let participant = self.accounts.participant(self.sessions.participant(session));
+            participant.map(|_| ()).ok_or(RejectReason::UnknownParticipant)
+        }
+    }
+
+    /// Calls `act` with the sessions and API keys that may have orders of this participant. Searching only
+    /// these keeps a request's cost independent of other participants' orders. Reassigned sessions are
+    /// included, because an order stays with the participant for which it was entered.
+    pub(crate) fn with_owners<T>(
+        &mut self,
+        participant: ParticipantId,
+        act: impl FnOnce(&mut Self, &[SessionId]) -> T,
+    ) -> T {
+        let mut owners = std::mem::take(&mut self.scratch.owners);
+        let sessions = (0..).map(SessionId).zip(self.sessions.iter().take(self.sessions.used()));
+        let sessions = sessions.filter(|(number, known)| {
+            known.participant == participant || self.sessions.moved.contains_key(number)
+        });
+        owners.extend(sessions.map(|(number, _)| number).chain(self.sessions.keys.of(participant)));
+        let result = act(self, &owners);
+        owners.clear();
+        self.scratch.owners = owners;
+        result
+    }
+
+    /// Whether `owners`, from [`Exchange::with_owners`], covers all the participant's orders. It may not:
+    /// session reassignments were not recorded before rules version 4, and orders entered without a
+    /// participant keep id 0 when their session is assigned one.
+    pub(crate) fn have_all_orders(&self, owners: &[SessionId], participant: ParticipantId) -> bool {
+        let slots = owners.iter().flat_map(|owner| self.session_orders.of(*owner, &self.orders));
+        let found = slots.filter(|slot| self.orders.record(*slot).participant == participant).count();
+        found == self.session_orders.count_of_participant(participant) as usize
+    }
+
+    /// The search scope for a participant-wide request. Since rules version 7, it falls back to all orders if
+    /// `owners` would miss any.
+    fn scope_of_participant<'a>(
+        &self,
+        owners: &'a [SessionId],
+        participant: ParticipantId,
+    ) -> OrderScope<'a> {
+        if self.rules.finds_all_orders_of_participant() && !self.have_all_orders(owners, participant) {
+            OrderScope::All
+        } else {
+            OrderScope::Sessions(owners)
+        }
+    }
+
+    /// Cancels all orders of the sender's participant, or one given by order id, and sets or clears the
+    /// participant's own kill switch if requested. The caller has already authorised the request.
+    pub(crate) fn cancel_for_participant(
+        &mut self,
+        command: &MassCancel,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), RejectReason> {
+        let MassCancel { session, cl_ord_id: request, .. } = *command;
+        let participant = self.sessions.participant(session);
+        let named = context.attachments.value().map(|NamedOrder(order)| order);
+        let switch = context.attachments.value::<KillSwitch>();
+        if context.attachments.value::<CancelAfter>().is_some() || named.is_some() && switch.is_some() {
+            return Err(RejectReason::UnsupportedOrder);
+        }
+        let mut attached = AttachmentBuffer::default();
+        attached.set(context.attachments.returned());
+        let is_on = switch.map(|KillSwitch(is_on)| is_on != 0);
+        if let Some(is_on) = is_on {
+            self.accounts.participant_mut(participant)?.has_stopped_itself = is_on;
+            attached.add(&KillSwitch(is_on.into()));
+        }
+        let count = self.with_owners(participant, |exchange, owners| {
+            let scope = if is_on == Some(false) {
+                OrderScope::Sessions(&[])
+            } else {
+                exchange.scope_of_participant(owners, participant)
+            };
+            exchange.cancel_all(scope, context, |order| {
+                let is_selected = order.participant == participant && named.is_none_or(|id| id == order.id());
+                is_selected.then_some(CancelReason::MassCancel)
+            })
+        });
+        if named.is_some() && count == 0 {
+            return Err(RejectReason::UnknownOrder);
+        }
+        let body = MassCancelled { request, count, scope: MassScope::Participant, reserved: [0; 7] };
+        self.sessions.report_with(context.events, session, &body, attached.get());
+        Ok(())
+    }
+
+    /// Reports all open orders of a session's participant to that session, and returns their count.
+    pub(crate) fn list_for_participant(
+        &mut self,
+        session: SessionId,
+        request: ClOrdId,
+        context: &mut CommandContext<'_>,
+    ) -> u32 {
+        let participant = self.sessions.participant(session);
+        let (mut attached, mut nth) = (AttachmentBuffer::default(), 0);
+        let report = |exchange: &mut Self, slot: Slot, total| {
+            nth += 1;
+            let Order { view: order, echo, .. } = exchange.orders.order(slot);
+            // Copy only the order's short-sale marker and full ClOrdID. Its routing and broker fields are
+            // meant for the client that entered it.
+            let of_order = exchange.echoes.get(echo);
+            attached.set(context.attachments.returned());
+            if let Some(side) = of_order.value::<ShortSale>() {
+                attached.add(&side);
+            }
+            if { order.cl_ord_id }.is_hashed() {
+                _ = attached.add_string(of_order.string_of(order.cl_ord_id).as_bytes());
+            }
+            let body = MassStatusReported { order, request, total, nth };
+            exchange.sessions.report_with(context.events, session, &body, attached.get());
+        };
+        self.with_owners(participant, |exchange, owners| {
+            exchange.for_each_order(
+                exchange.scope_of_participant(owners, participant),
+                |order| order.participant == participant,
+                report,
+            )
+        })
+    }
+}

@@ -1,0 +1,270 @@
+//! API keys, and the authorisation of *agents*: sessions that send requests on behalf of an API key or
+//! another session. See [`wire::keys`].
+//!
+//! Keys and trust are replicated state, so a revocation takes effect at one log position, whichever gateway a
+//! request comes through.
+
+use crate::auctions::phases::reject_extra;
+use crate::collections::registry::Registry;
+use crate::exchange::{CommandContext, Exchange};
+use crate::sessions::rejections::sender_of;
+use smallvec::{SmallVec, smallvec};
+use std::collections::{BTreeMap, BTreeSet};
+use wire::event::{RejectReason, SessionAssigned};
+use wire::extra::{CreateKey, RevokeKey, TrustSession};
+use wire::keys::{ApiKey, LogonToken, Scopes, TokenHash, Trusted};
+use wire::{AttachmentBuffer, Command, ExtraCommandKind, Nanos, ParticipantId, SessionId};
+
+/// A key and its owner.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Key {
+    pub(crate) participant: ParticipantId,
+    pub(crate) state: ApiKey,
+}
+
+/// All keys, and the tokens of sessions.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Keys {
+    /// The API keys, indexed by [`place`].
+    keys: Registry<Key>,
+    count: u32,
+    used_tokens: BTreeSet<TokenHash>,
+    by_participant: BTreeSet<(ParticipantId, SessionId)>,
+    /// For rate limiting: the start of each participant's current window, and the number of keys it has
+    /// created since.
+    pub(crate) created: BTreeMap<ParticipantId, (Nanos, u32)>,
+    /// The token with which each trusted session must log on.
+    pub(crate) trusted: BTreeMap<SessionId, TokenHash>,
+    /// The token that each session presented at its last logon, if any.
+    logon_tokens: BTreeMap<SessionId, TokenHash>,
+    by_logon_token: BTreeSet<(TokenHash, SessionId)>,
+}
+
+/// The index of an API key in the key table. An ordinary session id wraps to an out-of-range index.
+#[inline]
+pub(crate) fn place(key: SessionId) -> usize {
+    key.0.wrapping_sub(SessionId::FIRST_KEY.0) as usize
+}
+
+impl Keys {
+    pub(crate) fn get(&self, key: SessionId) -> Option<&Key> {
+        self.keys.get(place(key))
+    }
+
+    /// Iterates over all API keys in id order.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (SessionId, &Key)> + Clone {
+        (SessionId::FIRST_KEY.0..).map(SessionId).zip(self.keys.iter())
+    }
+
+    pub(crate) fn len(&self) -> u32 {
+        self.count
+    }
+
+    /// Drops revoked keys without open orders from [`Keys::of`], so that later scans skip them. This affects
+    /// only speed.
+    pub(crate) fn unlist_revoked(
+        &mut self,
+        participant: ParticipantId,
+        has_orders: impl Fn(SessionId) -> bool,
+    ) {
+        let is_gone = |key: &SessionId| self.keys[place(*key)].state.is_revoked != 0 && !has_orders(*key);
+        for key in self.of(participant).filter(is_gone).collect::<Vec<_>>() {
+            self.by_participant.remove(&(participant, key));
+        }
+    }
+
+    /// The participant's API keys. Revoked and expired keys remain listed at least as long as they have open
+    /// orders.
+    pub(crate) fn of(&self, participant: ParticipantId) -> impl Iterator<Item = SessionId> {
+        let all = (participant, SessionId::FIRST_KEY)..=(participant, SessionId::LAST_KEY);
+        self.by_participant.range(all).map(|(_, key)| *key)
+    }
+
+    /// The id for a new API key with this token. Fails if ids are exhausted or the token was used before.
+    fn next_number(&self, token: TokenHash) -> Result<SessionId, RejectReason> {
+        match SessionId(SessionId::FIRST_KEY.0 + self.count) {
+            number if number > SessionId::LAST_KEY => Err(RejectReason::BookFull),
+            _ if self.used_tokens.contains(&token) => Err(RejectReason::AlreadyDefined),
+            number => Ok(number),
+        }
+    }
+
+    pub(crate) fn revoke(&mut self, key: SessionId) -> Result<(), RejectReason> {
+        self.keys.get_mut(place(key)).ok_or(RejectReason::OutOfRange)?.state.is_revoked = 1;
+        Ok(())
+    }
+
+    fn add(&mut self, key: Key) -> Result<SessionId, RejectReason> {
+        let number = self.next_number(key.state.token)?;
+        self.used_tokens.insert(key.state.token);
+        self.by_participant.insert((key.participant, number));
+        self.count += 1;
+        self.keys.raise(self.count);
+        self.keys[place(number)] = key;
+        Ok(number)
+    }
+
+    pub(crate) fn logon_tokens(&self) -> impl Iterator<Item = (SessionId, TokenHash)> + Clone {
+        self.logon_tokens.iter().map(|(session, token)| (*session, *token))
+    }
+
+    /// Records the token from a session's logon. Returns whether it changed.
+    pub(crate) fn set_logon_token(&mut self, session: SessionId, token: TokenHash) -> bool {
+        let before = self.logon_tokens.remove(&session).unwrap_or(TokenHash::NONE);
+        self.by_logon_token.remove(&(before, session));
+        if token != TokenHash::NONE {
+            self.logon_tokens.insert(session, token);
+            self.by_logon_token.insert((token, session));
+        }
+        before != token
+    }
+
+    fn is_trusted(&self, session: SessionId) -> bool {
+        self.trusted.get(&session).is_some_and(|token| self.logon_tokens.get(&session) == Some(token))
+    }
+}
+
+/// The scope that a request about orders needs; `None` for other commands.
+fn needed_scope(command: &Command<'_>) -> Option<Scopes> {
+    match command {
+        Command::NewOrder(_)
+        | Command::CancelOrder(_)
+        | Command::ReplaceOrder(_)
+        | Command::MassCancel(_) => Some(Scopes::TRADE),
+        Command::StatusRequest(_) | Command::MassStatusRequest(_) => Some(Scopes::READ),
+        _ => None,
+    }
+}
+
+impl Exchange {
+    // -- operators ------------------------------------------------------------------------------------------
+
+    pub(crate) fn create_key(&mut self, command: &CreateKey, context: &mut CommandContext<'_>) {
+        let CreateKey { participant, scopes, expires, token, .. } = *command;
+        let state = ApiKey { token, expires, scopes, is_revoked: 0 };
+        let created = self.check_new_key(&state, context.timestamp).and_then(|()| {
+            self.accounts.participant(participant).ok_or(RejectReason::UnknownParticipant)?;
+            self.add_key(Key { participant, state })
+        });
+        match created {
+            Ok(key) => self.announce_key_state(key, context),
+            Err(reason) => reject_extra(ExtraCommandKind::CreateKey, reason, context),
+        }
+    }
+
+    pub(crate) fn check_new_key(&self, state: &ApiKey, now: Nanos) -> Result<(), RejectReason> {
+        let ApiKey { token, scopes, .. } = *state;
+        let is_valid = token != TokenHash::NONE
+            && scopes != Scopes(0)
+            && Scopes::ALL.includes(scopes)
+            && state.is_valid_at(now);
+        if !is_valid || !self.rules.has_api_keys() {
+            return Err(RejectReason::OutOfRange);
+        }
+        self.sessions.keys.next_number(token).map(|_| ())
+    }
+
+    pub(crate) fn add_key(&mut self, key: Key) -> Result<SessionId, RejectReason> {
+        let number = self.sessions.keys.add(key)?;
+        self.session_orders.raise_keys(self.sessions.keys.count);
+        Ok(number)
+    }
+
+    pub(crate) fn revoke_key(&mut self, command: &RevokeKey, context: &mut CommandContext<'_>) {
+        match self.sessions.keys.revoke(command.key) {
+            Ok(()) => self.announce_key_state(command.key, context),
+            Err(reason) => reject_extra(ExtraCommandKind::RevokeKey, reason, context),
+        }
+    }
+
+    pub(crate) fn trust_session(&mut self, command: &TrustSession, context: &mut CommandContext<'_>) {
+        let TrustSession { session, token, .. } = *command;
+        if self.sessions.get(session).is_none() || !self.rules.has_api_keys() {
+            return reject_extra(ExtraCommandKind::TrustSession, RejectReason::OutOfRange, context);
+        }
+        let trusted = &mut self.sessions.keys.trusted;
+        match token {
+            TokenHash::NONE => trusted.remove(&session),
+            token => trusted.insert(session, token),
+        };
+        self.announce_session(session, &AttachmentBuffer::of(&Trusted(token)), context);
+    }
+
+    pub(crate) fn announce_key_state(&self, key: SessionId, context: &mut CommandContext<'_>) {
+        let found = self.sessions.keys.get(key).expect("the caller has found it");
+        self.announce_session(key, &AttachmentBuffer::of(&found.state), context);
+    }
+
+    fn announce_session(
+        &self,
+        session: SessionId,
+        attached: &AttachmentBuffer,
+        context: &mut CommandContext<'_>,
+    ) {
+        context
+            .events
+            .announce(&SessionAssigned { session, participant: self.sessions.participant(session) });
+        context.events.attach(attached.get());
+    }
+
+    // -- clients --------------------------------------------------------------------------------------------
+
+    /// Records the token that a logon presents. A logon without one clears the session's previous token.
+    pub(crate) fn show_token(&mut self, session: SessionId, context: &mut CommandContext<'_>) {
+        let shown: LogonToken = context.attachments.value().unwrap_or_default();
+        if self.sessions.keys.set_logon_token(session, shown.0) {
+            self.announce_session(session, &AttachmentBuffer::of(&shown), context);
+        }
+    }
+
+    /// This session, plus the other sessions of its participant that logged on with the same token.
+    pub(crate) fn sessions_sharing(&self, session: SessionId) -> SmallVec<[SessionId; 4]> {
+        let keys = &self.sessions.keys;
+        let Some(&token) = keys.logon_tokens.get(&session) else { return smallvec![session] };
+        let participant = self.sessions.participant(session);
+        let all = keys.by_logon_token.range((token, SessionId(0))..=(token, SessionId(u32::MAX)));
+        all.map(|(_, other)| *other)
+            .filter(|other| self.sessions.participant(*other) == participant)
+            .collect()
+    }
+
+    /// The scopes that `agent` may exercise for an API key. Empty unless the agent is trusted and the key is
+    /// valid at `now`.
+    pub(crate) fn key_scopes(&self, agent: SessionId, key: SessionId, now: Nanos) -> Scopes {
+        let keys = &self.sessions.keys;
+        let valid = keys.get(key).filter(|key| key.state.is_valid_at(now) && keys.is_trusted(agent));
+        valid.map_or(Scopes(0), |key| key.state.scopes)
+    }
+
+    /// Authorises `agent` to act for the command's session until the command ends. On failure, rejects the
+    /// command and returns false. The rejection is reported to the agent, so that no session can inject
+    /// events into another's history.
+    #[inline(never)]
+    pub(crate) fn begin_acting(
+        &mut self,
+        agent: SessionId,
+        command: &Command<'_>,
+        context: &mut CommandContext<'_>,
+    ) -> bool {
+        let Some((owner, client_seq)) = sender_of(command) else { return true };
+        let is_permitted = needed_scope(command).is_some_and(|needed| {
+            if owner.is_key() {
+                self.key_scopes(agent, owner, context.timestamp).includes(needed)
+            } else {
+                self.sessions_sharing(agent).contains(&owner)
+            }
+        });
+        let reason = if !self.sessions.accept_message(agent, context.sender, client_seq) {
+            RejectReason::NotLoggedOn
+        } else if self.sessions.copies.has_any(agent) {
+            RejectReason::DropCopyOnly
+        } else if !is_permitted {
+            RejectReason::NotPermitted
+        } else {
+            self.sessions.act_for(Some((owner, agent)));
+            return true;
+        };
+        self.reject_unread(command, agent, reason, context.attachments, context.events);
+        false
+    }
+}

@@ -181,7 +181,7 @@ impl ExchangeState {
             let parts = match made_of {
                 None => self.trades_within(instrument, resolution, begin)?,
                 Some(short) => {
-                    let parts = self.recorded_candles(instrument, short, (resolution, begin))?;
+                    let parts = self.recorded_candles(instrument, short, resolution, begin)?;
                     parts
                         .iter()
                         .map(|part| (part.trades, amendments.candle(instrument, short, part)))
@@ -190,7 +190,7 @@ impl ExchangeState {
             };
             // Amend the candle only if the parts account for all its trades. Retention may have removed old
             // trades, or the log's time may have been set back.
-            let recorded = self.recorded_candles(instrument, resolution, (resolution, begin))?;
+            let recorded = self.recorded_candles(instrument, resolution, resolution, begin)?;
             if recorded
                 .first()
                 .is_some_and(|candle| candle.trades == parts.iter().map(|(trades, _)| trades).sum::<u64>())
@@ -231,7 +231,7 @@ impl ExchangeState {
         &self,
         instrument: InstrumentId,
         resolution: Resolution,
-        (outer, begin): (Resolution, Nanos),
+        outer: Resolution, begin: Nanos,
     ) -> io::Result<Vec<Candle>> {
         let mut recent = self.market.candles().of(instrument, resolution).copied().peekable();
         let mut found = Vec::new();

@@ -49,14 +49,14 @@ impl IdempotencyKey {
     /// The key with this text; `None` if it has invalid characters.
     pub(crate) fn new(text: &str) -> Option<Self> {
         ClOrdId::key_of(text.as_bytes()).ok().map(|key| {
-            let plain = ClOrdId::new(text.as_bytes()).ok();
+            let verbatim = ClOrdId::new(text.as_bytes()).ok();
             let hashed = cl_ord_id_of(blake3::hash(text.as_bytes()));
-            let unmarked = plain.filter(|_| !looks_like_uuid(text.as_bytes()));
+            let unmarked = verbatim.filter(|_| !looks_like_uuid(text.as_bytes()));
             let printable = encode_uuid(text).or(unmarked).unwrap_or(hashed);
             let long = ClOrdId::encode(text.as_bytes()).ok().filter(ClOrdId::is_encoded);
             let is_attached = wire::strings::is_attached(text.as_bytes());
             let long = long.unwrap_or(printable);
-            let cl_ord_ids = [if is_attached { key } else { long }, long, printable, plain.unwrap_or(hashed)];
+            let cl_ord_ids = [if is_attached { key } else { long }, long, printable, verbatim.unwrap_or(hashed)];
             Self { text: text.to_owned(), cl_ord_ids }
         })
     }
@@ -198,15 +198,15 @@ impl<T> ExecutedRequests<T> {
 }
 
 impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Self {
-        let code = match refusal {
+    fn from(rejection: Refusal) -> Self {
+        let code = match rejection {
             Refusal::Malformed { .. } => Code::InvalidField,
             Refusal::Reused => Code::IdempotencyKeyReused,
             Refusal::InProgress { .. } => Code::RequestInProgress,
         };
-        let status = StatusCode::from_u16(refusal.status()).unwrap_or(StatusCode::CONFLICT);
-        let problem = Self::new(status, code, refusal.to_string());
-        match refusal.retry_after() {
+        let status = StatusCode::from_u16(rejection.status()).unwrap_or(StatusCode::CONFLICT);
+        let problem = Self::new(status, code, rejection.to_string());
+        match rejection.retry_after() {
             Some(seconds) => problem.later(Nanos(seconds * Nanos::SECOND.0)),
             None => problem.of(IDEMPOTENCY_KEY),
         }

@@ -51,6 +51,14 @@ pub struct Ledger {
     pub(crate) house: BTreeMap<CurrencyId, (i128, i128)>,
 }
 
+/// The figures from which one side of a trade is booked.
+#[derive(Clone, Copy, Debug)]
+struct FillTerms {
+    price: Price,
+    qty: Qty,
+    fee: Money,
+}
+
 /// Why an account changes.
 #[derive(Clone, Copy, Debug)]
 struct Cause {
@@ -64,7 +72,7 @@ impl Cause {
     fn movement(
         self,
         account: AccountId,
-        (currency, instrument): (CurrencyId, InstrumentId),
+        currency: CurrencyId, instrument: InstrumentId,
         amount: i128,
         balance: i128,
     ) -> Option<AccountMovement> {
@@ -97,7 +105,7 @@ impl Ledger {
             return;
         }
         let at = header.timestamp;
-        self.markets.apply((event, &data), || self.owners.get(&{ header.session }).copied(), orders);
+        self.markets.apply(event, &data, || self.owners.get(&{ header.session }).copied(), orders);
         if let EventData::MoneyMoved(body) = data {
             let (deposited, fees) = self.house.entry(body.currency).or_default();
             let amount = if body.direction == Transfer::Deposit { body.amount.0 } else { -body.amount.0 };
@@ -159,7 +167,7 @@ impl Ledger {
                 }
             }
             EventData::TradeBusted(body) => {
-                self.undo(at, &body.trade, (body.trade.price, body.trade.qty), orders);
+                self.undo(at, &body.trade, body.trade.price, body.trade.qty, orders);
             }
             EventData::TradeCorrected(body) => self.correct(at, &body.trade, orders),
             _ => {}
@@ -228,35 +236,35 @@ impl Ledger {
 
     fn move_money(&mut self, cause: Cause, account: AccountId, currency: CurrencyId, amount: i128) {
         if !self.accounts.contains_key(&account) {
-            return self.settlements.extend(cause.movement(account, (currency, InstrumentId(0)), amount, 0));
+            return self.settlements.extend(cause.movement(account, currency, InstrumentId(0), amount, 0));
         }
         let balance = self.money.entry((account, currency)).or_default();
         *balance += amount;
         let balance = *balance;
-        self.movements.extend(cause.movement(account, (currency, InstrumentId(0)), amount, balance));
+        self.movements.extend(cause.movement(account, currency, InstrumentId(0), amount, balance));
     }
 
     fn move_shares(&mut self, cause: Cause, account: AccountId, instrument: InstrumentId, amount: i128) {
         let balance = self.shares.entry((account, instrument)).or_default();
         *balance += amount;
         let balance = *balance;
-        self.movements.extend(cause.movement(account, (CurrencyId(0), instrument), amount, balance));
+        self.movements.extend(cause.movement(account, CurrencyId(0), instrument, amount, balance));
     }
 
     fn fill(&mut self, at: Nanos, instrument: &Instrument, side: Side, body: &Filled) {
         let (price, qty, account) = (body.last_price, body.last_qty, body.order.account);
         let cause = Cause { at, kind: MovementKind::Trade, trade: body.trade };
-        self.book(cause, &instrument.terms, account, side, (price, qty, body.fee), 1);
+        self.book(cause, &instrument.terms, account, side, FillTerms { price, qty, fee: body.fee }, 1);
     }
 
-    fn undo(&mut self, at: Nanos, trade_side: &TradeSide, was: (Price, Qty), orders: &OrderManager) {
+    fn undo(&mut self, at: Nanos, trade_side: &TradeSide, price: Price, qty: Qty, orders: &OrderManager) {
         let fee = orders
             .execution(trade_side.trade)
             .and_then(|trade| trade.party(trade_side.side))
             .map_or(trade_side.fee, |party| party.fee);
         if let Some(instrument) = orders.instrument(trade_side.instrument) {
             let cause = Cause { at, kind: MovementKind::Correction, trade: trade_side.trade };
-            self.book(cause, &instrument.terms, trade_side.account, trade_side.side, (was.0, was.1, fee), -1);
+            self.book(cause, &instrument.terms, trade_side.account, trade_side.side, FillTerms { price, qty, fee }, -1);
         }
     }
 
@@ -273,14 +281,14 @@ impl Ledger {
         if trade_side.side == Side::Buy {
             self.corrected = Some((trade, price, qty));
         }
-        self.undo(at, trade_side, (price, qty), orders);
+        self.undo(at, trade_side, price, qty, orders);
         if let Some(instrument) = orders.instrument(trade_side.instrument) {
             self.book(
                 Cause { at, kind: MovementKind::Correction, trade },
                 &instrument.terms,
                 trade_side.account,
                 trade_side.side,
-                (trade_side.price, trade_side.qty, trade_side.fee),
+                FillTerms { price: trade_side.price, qty: trade_side.qty, fee: trade_side.fee },
                 1,
             );
         }
@@ -293,7 +301,7 @@ impl Ledger {
         terms: &InstrumentTerms,
         account: AccountId,
         side: Side,
-        (price, qty, fee): (Price, Qty, Money),
+        FillTerms { price, qty, fee }: FillTerms,
         sign: i128,
     ) {
         if terms.checks == Checks::None {

@@ -27,7 +27,7 @@ impl Markets {
     /// Applies an event that `orders` has not applied yet. `owner` is the participant of its session.
     pub(crate) fn apply(
         &mut self,
-        (event, data): (&Event<'_>, &EventData<'_>),
+        event: &Event<'_>, data: &EventData<'_>,
         owner: impl FnOnce() -> Option<ParticipantId>,
         orders: &OrderManager,
     ) {
@@ -42,9 +42,9 @@ impl Markets {
                     self.reserved_rates.insert(body.order.order, rate);
                 }
             }
-            EventData::Filled(body) => self.forget_if_done(&body.order),
-            EventData::Cancelled(body) => self.forget_if_done(&body.order),
-            EventData::Replaced(body) => self.forget_if_done(&body.order),
+            EventData::Filled(body) => self.evict_if_done(&body.order),
+            EventData::Cancelled(body) => self.evict_if_done(&body.order),
+            EventData::Replaced(body) => self.evict_if_done(&body.order),
             _ => {
                 if let Some(ExtraEvent::FeeTierChanged(body, tier)) =
                     ExtraEvent::of(data, event.attachments())
@@ -64,7 +64,7 @@ impl Markets {
         }
     }
 
-    fn forget_if_done(&mut self, order: &OrderView) {
+    fn evict_if_done(&mut self, order: &OrderView) {
         if { order.leaves } == Qty(0) {
             self.reserved_rates.remove(&{ order.order });
         }

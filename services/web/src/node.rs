@@ -4,7 +4,7 @@
 //! authenticated reads. Writes have one or more dedicated threads, so that no other work delays an order. The
 //! admin API has two more.
 
-use crate::admin::{self, Control, Results};
+use crate::admin::{self, Control, Results, TrustedSession};
 use crate::answered::AnsweredOrders;
 use crate::api;
 use crate::app::{App, Nodes};
@@ -57,7 +57,29 @@ const OTHER_DESCRIPTORS: u64 = 1_000;
 /// # Errors
 /// The node cannot start, or one of its threads has failed.
 pub fn run(started: &Started) -> anyhow::Result<()> {
-    let Started { description: configuration, node, clock, shutdown, .. } = started;
+    reserve_descriptors(&started.description);
+    let keys = read_keys(started)?;
+    let shared = Shared::new(started, &keys);
+    crate::retention::start(started, &shared.state, &shared.progress)
+        .context("cannot start the thread that removes old history")?;
+    let protocol = tokio::sync::watch::Sender::new(None);
+    let servers = Servers::new(started, &shared, &keys)?;
+    let router = servers.open_router(&keys, &protocol.subscribe())?;
+    let serving = servers.start(keys, router)?;
+    let watching = watch_cluster(started, shared.clone())?;
+    let followed = EventHandler::new(started, shared, protocol).follow_log(started);
+    started.shutdown.request();
+    for thread in serving {
+        anyhow::ensure!(thread.join().is_ok(), "a thread that serves requests has panicked");
+    }
+    let watched = watching
+        .join()
+        .unwrap_or_else(|_| anyhow::bail!("the thread that follows the cluster's status has panicked"));
+    followed.and(watched)
+}
+
+/// Raises the limit of open files to what `max_connections` needs, and warns if the system allows fewer.
+fn reserve_descriptors(configuration: &Configuration) {
     let connections = 2 * configuration.web.max_connections as u64 + OTHER_DESCRIPTORS;
     let allowed = raise_file_limit(connections);
     if allowed < connections {
@@ -66,6 +88,11 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             "the system lets this process have fewer connections than max_connections in the section [web]: raise its limit of open files (LimitNOFILE, `ulimit -n`)"
         );
     }
+}
+
+/// Reads the node's key file, if it has one.
+fn read_keys(started: &Started) -> anyhow::Result<ApiKeys> {
+    let Started { description: configuration, node, .. } = started;
     let keys = node
         .keys
         .as_deref()
@@ -76,147 +103,195 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
             "the API keys of the log work here after `lockstep trust {session} --token-hash {hash}`"
         );
     }
-    let hashed_keys = Arc::<HashedKeys>::default();
-    let state = initial_state(started, &keys, Arc::clone(&hashed_keys));
-    let state = Arc::new(RwLock::new(state));
-    let (pending, channels, latency) =
-        (Arc::<PendingRequests>::default(), Arc::<Channels>::default(), Arc::<LatencySamples>::default());
-    let progress = Progress::default();
-    crate::retention::start(started, &state, &progress)
-        .context("cannot start the thread that removes old history")?;
+    Ok(keys)
+}
+
+/// The handles through which the node's threads share their data.
+#[derive(Clone)]
+struct Shared {
+    state: Arc<RwLock<ExchangeState>>,
+    progress: Progress,
+    hashed_keys: Arc<HashedKeys>,
+    pending: Arc<PendingRequests>,
+    results: Arc<Results>,
+    channels: Arc<Channels>,
+    latency: Arc<LatencySamples>,
+    nodes: Arc<Nodes>,
+}
+
+impl Shared {
+    fn new(started: &Started, keys: &ApiKeys) -> Self {
+        let hashed_keys = Arc::<HashedKeys>::default();
+        Self {
+            state: Arc::new(RwLock::new(initial_state(started, keys, Arc::clone(&hashed_keys)))),
+            progress: Progress::default(),
+            hashed_keys,
+            pending: Arc::default(),
+            results: Arc::default(),
+            channels: Arc::default(),
+            latency: Arc::default(),
+            nodes: Arc::default(),
+        }
+    }
+}
+
+/// Starts the thread that tracks the cluster's status.
+fn watch_cluster(started: &Started, shared: Shared) -> anyhow::Result<JoinHandle<anyhow::Result<()>>> {
+    let Shared { channels, latency, nodes, progress, .. } = shared;
+    let watcher = started.clone();
+    spawn_essential("cluster", &started.shutdown, move |_| {
+        feed::publish_cluster_state(&watcher, &channels, &latency, &nodes, &progress)
+    })
+}
+
+/// The node's HTTP servers, before their threads start.
+struct Servers<'a> {
+    started: &'a Started,
+    shared: &'a Shared,
+    public: Runtime,
+    /// The runtimes that serve writes. There is at least one.
+    private: Vec<Runtime>,
+    /// The runtime that serves authenticated reads.
+    reads: Runtime,
+    payments: Option<api::funding::Payments>,
+    tls_identity: Option<TlsIdentity>,
+}
+
+impl<'a> Servers<'a> {
+    fn new(started: &'a Started, shared: &'a Shared, keys: &ApiKeys) -> anyhow::Result<Self> {
+        let configuration = &started.description;
     let public = runtime()?;
     let private =
         (0..threads_for_changes(configuration)).map(|_| runtime()).collect::<Result<Vec<_>, _>>()?;
-    // Allow only one blocking thread for file I/O, so that one customer's reads cannot occupy every core.
+    // Allow only one blocking thread for file I/O, so that one customer's reads cannot use every core.
     let reads = Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
     let reads = reads.context("cannot create the runtime for reads")?;
-    let protocol = tokio::sync::watch::Sender::new(None);
-    let router = node.api.map(|_| {
-        let _inside = private[0].enter();
-        anyhow::Ok(OrderRouter::open(
-            session_configs(configuration, &keys)?,
-            *clock,
-            &pending,
-            &protocol.subscribe(),
-        ))
-    });
-    let router = router.transpose()?;
-    let conflator = FeedConflator::new(&state, *clock);
-    let nodes = Arc::<Nodes>::default();
     let payments = configuration.extensions.payments.as_ref().filter(|_| keys.trusted.is_some());
     let payments = payments.map(api::funding::Payments::open).transpose()?;
-    // Each server gets its own `App`, so that the public one has no access to the API keys.
-    let app = |keys: ApiKeys, router: Option<OrderRouter>| {
-        Arc::new(App {
-            configuration: configuration.clone(),
-            clock: *clock,
-            state: Arc::clone(&state),
-            progress: progress.clone(),
-            channels: Arc::clone(&channels),
-            requests: RateLimiter::of(configuration, 1),
-            reads: RateLimiter::of(configuration, 1),
-            updates: RateLimiter::of(configuration, crate::feed::UPDATES_PER_REQUEST),
-            reader: if router.is_some() { &reads } else { &public }.handle().clone(),
-            payments: payments.clone(),
-            answered: AnsweredOrders::default(),
-            probes: api::wallet::position::Probes::default(),
-            shares: Default::default(),
-            changes: api::RequestQueue::default(),
-            deadlines: Deadlines::default(),
-            cl_ord_ids: ClOrdIdGenerator::new(started.token()),
-            hashed_keys: Arc::clone(&hashed_keys),
-            nodes: Arc::clone(&nodes),
-            keys,
-            router,
-        })
-    };
-    public.spawn(Arc::clone(&channels).notify_subscribers(started.token()));
     let tls_identity = configuration.web.tls.as_ref().map(TlsIdentity::watch).transpose()?;
     secrets::report_expiry(
         &started.metrics,
         configuration.web.tls.iter().map(|files| files.certificate.clone()),
     );
-    let listen = |runtimes: &[Runtime], address: SocketAddr, router: Router, what: &str| {
+Ok(Self { started, shared, public, private, reads, payments, tls_identity })
+    }
+
+    /// Opens the gateway sessions of the API keys. Returns `None` if this node accepts no orders.
+    fn open_router(&self, keys: &ApiKeys, protocol: &tokio::sync::watch::Receiver<Option<Protocol>>) -> anyhow::Result<Option<OrderRouter>> {
+        if self.started.node.api.is_none() {
+            return Ok(None);
+        }
+        let _inside = self.private[0].enter();
+        let sessions = session_configs(&self.started.description, keys)?;
+        Ok(Some(OrderRouter::open(sessions, self.started.clock, &self.shared.pending, protocol)))
+    }
+
+    /// Binds the configured listeners, and starts the threads of all servers and of the webhooks.
+    fn start(self, keys: ApiKeys, router: Option<OrderRouter>) -> anyhow::Result<Vec<JoinHandle<()>>> {
+        let Started { description: configuration, node, shutdown, .. } = self.started;
+        self.public.spawn(Arc::clone(&self.shared.channels).notify_subscribers(self.started.token()));
+        if let Some(address) = node.listeners.http {
+            let routes = api::public(&self.app(ApiKeys::default(), None));
+            self.listen(slice::from_ref(&self.public), address, routes, Listener::Public)?;
+        }
+        let mut threads = Vec::new();
+        if let Some(&address) = configuration.extensions.admin.get(&node.id) {
+            threads.extend(self.start_admin(address, &keys)?);
+        }
+        if let Some(address) = node.listeners.api {
+            self.listen(&self.private, address, api::private(&self.app(keys, router)), Listener::Private)?;
+        }
+        if let Some(file) = &configuration.extensions.webhooks {
+            let (sending, app) = (runtime()?, self.app(ApiKeys::default(), None));
+            crate::webhooks::start(file, &configuration.data_of(node), &app, &sending)?;
+            threads.push(start_server(sending, "webhooks", shutdown)?);
+        }
+        let private = self.private.into_iter().map(|runtime| (runtime, "private"));
+        for (runtime, name) in private.chain([(self.public, "public"), (self.reads, "reads")]) {
+            threads.push(start_server(runtime, name, shutdown)?);
+        }
+        Ok(threads)
+    }
+
+    /// Starts the admin API's threads: one sends instructions to the supervisors, and one serves requests.
+    fn start_admin(&self, address: SocketAddr, keys: &ApiKeys) -> anyhow::Result<[JoinHandle<()>; 2]> {
+        let own = keys.trusted.as_ref().context(
+            "admin needs an entry with `trusted = true` in this node's key file: see docs/guides/administration.md",
+        )?;
+        let own = TrustedSession { session: own.session.id, token: own.hash() };
+        let operators = runtime()?;
+        let (control, thread) = Control::start(self.started)?;
+        let app = self.app(ApiKeys::default(), None);
+        let routes = admin::router(&app, control, Arc::clone(&self.shared.results), own)?;
+        self.listen(slice::from_ref(&operators), address, routes, Listener::Admin)?;
+        Ok([thread, start_server(operators, "admin", &self.started.shutdown)?])
+    }
+
+    /// Creates one server's `App`. Each gets its own, so that the public one has no access to the API keys.
+    fn app(&self, keys: ApiKeys, router: Option<OrderRouter>) -> Arc<App> {
+        let Started { description: configuration, clock, .. } = self.started;
+        Arc::new(App {
+            configuration: configuration.clone(),
+            clock: *clock,
+            state: Arc::clone(&self.shared.state),
+            progress: self.shared.progress.clone(),
+            channels: Arc::clone(&self.shared.channels),
+            requests: RateLimiter::of(configuration, 1),
+            reads: RateLimiter::of(configuration, 1),
+            updates: RateLimiter::of(configuration, crate::feed::UPDATES_PER_REQUEST),
+            reader: if router.is_some() { &self.reads } else { &self.public }.handle().clone(),
+            payments: self.payments.clone(),
+            answered: AnsweredOrders::default(),
+            probes: api::wallet::position::Probes::default(),
+            shares: Default::default(),
+            changes: api::RequestQueue::default(),
+            deadlines: Deadlines::default(),
+            cl_ord_ids: ClOrdIdGenerator::new(self.started.token()),
+            hashed_keys: Arc::clone(&self.shared.hashed_keys),
+            nodes: Arc::clone(&self.shared.nodes),
+            keys,
+            router,
+        })
+    }
+
+    /// Accepts connections on the first runtime, and spreads them over all of `runtimes`.
+    fn listen(&self, runtimes: &[Runtime], address: SocketAddr, router: Router, kind: Listener) -> anyhow::Result<()> {
+        let Started { description: configuration, node, .. } = self.started;
+        let field = kind.field();
         let _inside = runtimes[0].enter();
         // Without operator keys, the bind address is the admin API's only protection, so bind exactly the
         // configured address.
-        let is_unprotected = what == "admin" && configuration.operators.entries.is_empty();
+        let is_unprotected = kind == Listener::Admin && configuration.operators.entries.is_empty();
         let listener =
             node::listen(if is_unprotected { address } else { configuration.listen_address(node, address) })
                 .and_then(tokio::net::TcpListener::from_std);
         let listener =
-            listener.with_context(|| format!("cannot listen at {address} (the node's field `{what}`)"))?;
+            listener.with_context(|| format!("cannot listen at {address} (the node's field `{field}`)"))?;
         let handles = runtimes.iter().map(|runtime| runtime.handle().clone()).collect();
-        tokio::spawn(serve_on(handles, listener, router, server_limits(configuration), tls_identity.clone()));
-        let scheme = if tls_identity.is_some() { "https" } else { "http" };
-        tracing::info!("answering at {scheme}://{address} ({what})");
-        anyhow::Ok(())
-    };
-    if let Some(address) = node.listeners.http {
-        listen(slice::from_ref(&public), address, api::public(&app(ApiKeys::default(), None)), "http")?;
+        tokio::spawn(serve_on(handles, listener, router, server_limits(configuration), self.tls_identity.clone()));
+        let scheme = if self.tls_identity.is_some() { "https" } else { "http" };
+        tracing::info!("answering at {scheme}://{address} ({field})");
+        Ok(())
     }
-    let (results, mut answering) = (Arc::<Results>::default(), Vec::new());
-    if let Some(&address) = configuration.extensions.admin.get(&node.id) {
-        let own = keys.trusted.as_ref().map(|own| (own.session.id, own.hash()));
-        let own = own.context(
-            "admin needs an entry with `trusted = true` in this node's key file: see docs/guides/administration.md",
-        )?;
-        let (operators, (control, thread)) = (runtime()?, Control::start(started)?);
-        let router = admin::router(&app(ApiKeys::default(), None), control, Arc::clone(&results), own)?;
-        listen(slice::from_ref(&operators), address, router, "admin")?;
-        answering.extend([thread, start_server(operators, "admin", shutdown)?]);
+}
+
+/// The API that a listener serves.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Listener {
+    Public,
+    Private,
+    Admin,
+}
+
+impl Listener {
+    /// The field of the node's configuration that holds the listener's address.
+    const fn field(self) -> &'static str {
+        match self {
+            Self::Public => "http",
+            Self::Private => "api",
+            Self::Admin => "admin",
+        }
     }
-    if let Some(address) = node.listeners.api {
-        listen(&private, address, api::private(&app(keys, router)), "api")?;
-    }
-    if let Some(file) = &configuration.extensions.webhooks {
-        let sending = runtime()?;
-        crate::webhooks::start(file, &configuration.data_of(node), &app(ApiKeys::default(), None), &sending)?;
-        answering.push(start_server(sending, "webhooks", shutdown)?);
-    }
-    let private = private.into_iter().map(|runtime| (runtime, "private"));
-    for (runtime, name) in private.chain([(public, "public"), (reads, "reads")]) {
-        answering.push(start_server(runtime, name, shutdown)?);
-    }
-    let (watcher, watcher_state) =
-        (started.clone(), (Arc::clone(&channels), Arc::clone(&latency), progress.clone()));
-    let watching = spawn_essential("cluster", shutdown, move |_| {
-        feed::publish_cluster_state(&watcher, &watcher_state.0, &watcher_state.1, &nodes, &watcher_state.2)
-    })?;
-    let mut handler = EventHandler {
-        state,
-        pending,
-        results,
-        protocol,
-        channels,
-        latency,
-        clock: *clock,
-        progress: progress.clone(),
-        conflator,
-        outcomes: OutcomeTracker::default(),
-        commands: CommandBuffer::default(),
-        gathered: EventList::default(),
-        rebuilder: Rebuilder::new(started, limits(configuration)),
-        has_history_due: false,
-        checkpoints: Checkpoints::of(started, VERSION),
-        files: started.description.data_of(node).join("history"),
-    };
-    let followed = StatusThread::start(started, &progress).and_then(|status| {
-        let position = handler.begin(started, &limits(configuration));
-        let mut follower = Follower::of_node(started, position);
-        follower::follow(started, &mut follower, &mut handler, &progress, status)
-    });
-    if followed.is_ok() {
-        handler.close();
-    }
-    shutdown.request();
-    for thread in answering {
-        anyhow::ensure!(thread.join().is_ok(), "a thread that serves requests has panicked");
-    }
-    let watched = watching
-        .join()
-        .unwrap_or_else(|_| anyhow::bail!("the thread that follows the cluster's status has panicked"));
-    followed.and(watched)
 }
 
 /// Creates the empty state. History is stored in the node's data directory if that is writable.
@@ -354,6 +429,41 @@ pub(crate) struct EventHandler {
 }
 
 impl EventHandler {
+    fn new(started: &Started, shared: Shared, protocol: tokio::sync::watch::Sender<Option<Protocol>>) -> Self {
+        let Started { description: configuration, node, clock, .. } = started;
+        let Shared { state, progress, pending, results, channels, latency, .. } = shared;
+        let conflator = FeedConflator::new(&state, *clock);
+        Self {
+        state,
+        pending,
+        results,
+        protocol,
+        channels,
+        latency,
+        clock: *clock,
+        progress,
+        conflator,
+        outcomes: OutcomeTracker::default(),
+        commands: CommandBuffer::default(),
+        gathered: EventList::default(),
+        rebuilder: Rebuilder::new(started, limits(configuration)),
+        has_history_due: false,
+        checkpoints: Checkpoints::of(started, VERSION),
+        files: configuration.data_of(node).join("history"),
+        }
+    }
+
+    /// Applies events until the process is told to stop. After an error, no final checkpoint is written,
+    /// because the state may be inconsistent.
+    fn follow_log(mut self, started: &Started) -> anyhow::Result<()> {
+        let progress = self.progress.clone();
+        let status = StatusThread::start(started, &progress)?;
+        let position = self.begin(started, &limits(&started.description));
+        follower::follow(started, &mut Follower::of_node(started, position), &mut self, &progress, status)?;
+        self.close();
+        Ok(())
+    }
+
     /// Restores a checkpoint, if there is one, and starts the scrubber. Returns the position of the last
     /// event that the state includes.
     fn begin(&mut self, started: &Started, limits: &market::Limits) -> EventPosition {
@@ -459,7 +569,7 @@ pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
             Ok(()) => state.history.handle_written(&write),
             Err(error) => {
                 tracing::error!(%error, "the history cannot be written: only the last trades, executions and movements can be asked for until this node is started again");
-                return state.forget_files();
+                return state.stop_using_files();
             }
         }
     }
@@ -473,7 +583,7 @@ pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
             Ok(()) => index.handle_written(run),
             Err(error) => {
                 tracing::error!(%error, "the index of transfers cannot be written: only the last ones can be asked for until this node is started again");
-                index.forget_files();
+                index.stop_using_files();
             }
         }
     }

@@ -260,7 +260,7 @@ impl ExchangeState {
             .and_then(|()| self.history.fill_from(std::mem::take(&mut rebuilt.history), self.place.outbound))
         {
             // Only some of the files may have been replaced, so stop using all of them.
-            self.forget_files();
+            self.stop_using_files();
             return Err(error);
         }
         std::mem::swap(&mut self.wallet, &mut rebuilt.wallet);
@@ -270,8 +270,8 @@ impl ExchangeState {
     }
 
     /// Stops reading and writing the history and index files.
-    pub(crate) fn forget_files(&mut self) {
-        self.wallet.indexes_mut().into_iter().for_each(|index| index.forget_files());
-        self.history.forget_files();
+    pub(crate) fn stop_using_files(&mut self) {
+        self.wallet.indexes_mut().into_iter().for_each(|index| index.stop_using_files());
+        self.history.stop_using_files();
     }
 }

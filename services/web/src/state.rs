@@ -213,7 +213,7 @@ impl ExchangeState {
         self.ledger.apply(event, &self.orders);
         if !self.traders.is_empty() {
             self.wallet.apply(event, &self.ledger, &mut self.history);
-            self.wallet.apply_order(event, (&self.ledger, &self.orders), &mut self.history);
+            self.wallet.apply_order(event, &self.ledger, &self.orders, &mut self.history);
         }
         let outcome = self.orders.apply(event)?;
         if let Ok(data) = event.data() {
@@ -290,9 +290,9 @@ impl ExchangeState {
             return;
         }
         for owner in self.owners_of(header.session).collect::<SmallVec<[_; 2]>>() {
-            self.record_order((owner, header), &data, outcome);
+            self.record_order(owner, header, &data, outcome);
             if let Owner::Key(trader) = owner {
-                self.record_request((trader, event), &data, outcome);
+                self.record_request(trader, event, &data, outcome);
             }
         }
         match data {
@@ -336,7 +336,7 @@ impl ExchangeState {
     /// Appends an order's new state, and its execution if there is one, to the owner's history.
     fn record_order(
         &mut self,
-        (owner, header): (Owner, &EventHeader),
+        owner: Owner, header: &EventHeader,
         data: &EventData<'_>,
         outcome: &Outcome,
     ) {
@@ -393,7 +393,7 @@ impl ExchangeState {
 
     fn record_request(
         &mut self,
-        (trader, event): (SessionId, &Event<'_>),
+        trader: SessionId, event: &Event<'_>,
         data: &EventData<'_>,
         outcome: &Outcome,
     ) {
@@ -587,16 +587,16 @@ impl ExchangeState {
         shares
     }
 
-    /// Calls `tell` with the amount reserved for each open order of an account: money in minor units, or
+    /// Calls `visit` with the amount reserved for each open order of an account: money in minor units, or
     /// shares of the instrument.
-    pub fn withheld(&self, account: AccountId, mut tell: impl FnMut(&Instrument, OrderView, i128)) {
+    pub fn withheld(&self, account: AccountId, mut visit: impl FnMut(&Instrument, OrderView, i128)) {
         for (_, order) in self.by_account.range((account, *ALL.start())..=(account, *ALL.end())) {
             let Some((_, mut resting)) = self.market.books().order(*order) else { continue };
             resting.price = self.market_buys.0.get(order).copied().unwrap_or(resting.price);
             let Some(instrument) = self.orders.instrument({ resting.view.terms }.instrument) else {
                 continue;
             };
-            tell(instrument, resting.view, self.ledger.needs(&instrument.terms, &resting));
+            visit(instrument, resting.view, self.ledger.needs(&instrument.terms, &resting));
         }
     }
 

@@ -59,7 +59,7 @@ pub(super) async fn perform<A: Action>(
         let mut context = Context { admin: &admin, state: &state, act, secret: None };
         (action.command(&mut context)?, context.secret)
     };
-    let mut outcome = admin.execute(&operator, (command, act)).await?;
+    let mut outcome = admin.execute(&operator, command, act).await?;
     outcome.secret = secret;
     Ok(respond(&outcome))
 }

@@ -109,7 +109,7 @@ pub(super) struct ApprovalList {
 }
 
 impl Approval {
-    fn of(admin: &Admin, (instruction, signed): &(Instruction, SignedInstruction)) -> Self {
+    fn of(admin: &Admin, instruction: &Instruction, signed: &SignedInstruction) -> Self {
         Self {
             id: format!("{:016x}", instruction.id),
             operator: instruction.by.to_string(),
@@ -123,7 +123,7 @@ impl Approval {
 
 pub(super) async fn list(State(admin): State<Arc<Admin>>, _: Operator) -> Response {
     let mut approvals: Vec<_> =
-        admin.waiting(0..=u64::MAX).iter().map(|waiting| Approval::of(&admin, waiting)).collect();
+        admin.waiting(0..=u64::MAX).iter().map(|(instruction, signed)| Approval::of(&admin, instruction, signed)).collect();
     approvals.sort_by_key(|approval| approval.expire_time);
     json(&ApprovalList { approvals })
 }
@@ -165,12 +165,12 @@ pub(super) async fn discard(
         let why = ReasonText::new(b"discarded").expect("it is short");
         let act = OperatorAction { by: operator.name, why };
         let withdrawal = AdminCommand::of_extra(&WithdrawProposal { id: *id, proposed: command.kind, act });
-        let outcome = admin.execute(&operator, (withdrawal, act)).await?;
+        let outcome = admin.execute(&operator, withdrawal, act).await?;
         if outcome.status != Stage::Done {
             return Ok(respond(&outcome));
         }
     }
-    Ok(json(&Approval::of(&admin, &found)))
+    Ok(json(&Approval::of(&admin, &found.0, &found.1)))
 }
 
 /// An instruction that was signed elsewhere.
@@ -220,8 +220,8 @@ pub(super) async fn forward(State(admin): State<Arc<Admin>>, body: Bytes) -> Res
     }
     // Forward only ordinary commands. A rules activation must go through the console, which first checks that
     // all nodes support the version.
-    let is_plain = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind != wire::CommandKind::RulesVersion as u8);
-    if !is_plain || !admin.app.state().has_rules_6() {
+    let is_ordinary_command = matches!(&instruction.request, OperatorRequest::Command(command) if command.kind != wire::CommandKind::RulesVersion as u8);
+    if !is_ordinary_command || !admin.app.state().has_rules_6() {
         return Err(Problem::rule(
             "instruction",
             Code::Rejected,

@@ -379,7 +379,7 @@ impl Action for TrustNode {
     const PATH: &str = "/admin/v1/trust";
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
-        let (session, token) = context.admin.own_session;
+        let super::TrustedSession { session, token } = context.admin.own_session;
         Ok(commands::trust_session(session, token, context.act))
     }
 }

@@ -58,15 +58,21 @@ pub(crate) struct Admin {
     results: Arc<Results>,
     approvals: Approvals,
     operators: LiveOperators,
-    /// This node's trusted session, which acts for the API keys stored in the log, and the hash of its token.
-    own_session: (SessionId, TokenHash),
+    own_session: TrustedSession,
+}
+
+/// This node's trusted session, which acts for the API keys stored in the log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct TrustedSession {
+    pub(crate) session: SessionId,
+    pub(crate) token: TokenHash,
 }
 
 pub(crate) fn router(
     app: &Arc<App>,
     control: Control,
     results: Arc<Results>,
-    own_session: (SessionId, TokenHash),
+    own_session: TrustedSession,
 ) -> anyhow::Result<Router> {
     let admin = Arc::new(Admin {
         app: Arc::clone(app),

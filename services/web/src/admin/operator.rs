@@ -88,7 +88,7 @@ impl Operator {
         {
             Ok(()) => Ok(true),
             Err(InstructionRefusal::NeedsSecondOperator(_)) => Ok(false),
-            Err(why) => Err(super::submit::refused(&why)),
+            Err(why) => Err(super::submit::instruction_rejected(&why)),
         }
     }
 

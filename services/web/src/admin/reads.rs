@@ -240,7 +240,8 @@ fn page(fields: &mut Fields) -> Result<(usize, u64), Problem> {
 pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator) -> Response {
     let (app, view, now) = (&admin.app, admin.control.view(), admin.app.clock.now());
     let approvals = admin.waiting(0..=u64::MAX).len();
-    let (state, (session, token)) = (app.state(), admin.own_session);
+    let state = app.state();
+let super::TrustedSession { session, token } = admin.own_session;
     let mut alerts = Vec::new();
     alerts.extend(
         (!app.progress.is_current(now))

@@ -150,7 +150,7 @@ impl Admin {
     pub(super) async fn execute(
         &self,
         operator: &Operator,
-        (command, act): (AdminCommand, OperatorAction),
+        command: AdminCommand, act: OperatorAction,
     ) -> Result<Outcome, Problem> {
         if let Some(needed) = exchange_schema::rules_of(&command)
             .ok()
@@ -218,7 +218,7 @@ impl Admin {
             _ if !self.waiting(id..=id).is_empty() => {}
             Some(proposal) => {
                 let unsigned =
-                    SignedInstruction::new(&proposal).map_err(|_| refused(&InstructionRefusal::TooLong))?;
+                    SignedInstruction::new(&proposal).map_err(|_| instruction_rejected(&InstructionRefusal::TooLong))?;
                 self.deliver(&proposal, unsigned).await?;
             }
             None => self.approvals.add(self.app.clock.now(), instruction, signed)?,
@@ -291,7 +291,7 @@ impl Admin {
                 .ok_or(busy.later(Nanos::SECOND))?
             {
                 Err(InstructionRefusal::NeedsSecondOperator(_)) => return Ok(None),
-                verdict => verdict.map_err(|why| refused(&why))?,
+                verdict => verdict.map_err(|why| instruction_rejected(&why))?,
             }
             if receipt.is_none() {
                 return Ok(Some(self.outcome(Stage::Accepted, instruction)));
@@ -316,6 +316,6 @@ fn unknown() -> Problem {
     Problem::new(StatusCode::GATEWAY_TIMEOUT, Code::OutcomeUnknown, detail)
 }
 
-pub(super) fn refused(why: &InstructionRefusal) -> Problem {
+pub(super) fn instruction_rejected(why: &InstructionRefusal) -> Problem {
     Problem::new(StatusCode::FORBIDDEN, Code::NotPermitted, format!("{why}; nothing was changed"))
 }

@@ -206,13 +206,13 @@ impl Fields {
             }
             Some(_) => String::new(),
         };
-        let refused = |why: &str| Problem::rule(name, Code::InvalidTime, format!("{name} {why}"));
+        let rejected = |why: &str| Problem::rule(name, Code::InvalidTime, format!("{name} {why}"));
         if let Some(millis) = whole(&text) {
             return match millis {
                 0 => Ok(Some(Nanos(0))),
                 _ if MILLIS.contains(&millis) => Ok(Some(Nanos(millis.saturating_mul(Nanos::MILLI.0)))),
-                _ if millis < MILLIS.start => Err(refused("must be in milliseconds, and looks like seconds")),
-                _ => Err(refused("must be in milliseconds, and looks like microseconds or nanoseconds")),
+                _ if millis < MILLIS.start => Err(rejected("must be in milliseconds, and looks like seconds")),
+                _ => Err(rejected("must be in milliseconds, and looks like microseconds or nanoseconds")),
             };
         }
         let nanos = parse_iso(&text).ok_or_else(|| {
@@ -220,7 +220,7 @@ impl Fields {
         })?;
         u64::try_from(nanos)
             .map(|nanos| Some(Nanos(nanos)))
-            .map_err(|_| refused("must be between 1970 and 2554"))
+            .map_err(|_| rejected("must be between 1970 and 2554"))
     }
 
     /// The optional id of an order or trade, as digits.

@@ -38,7 +38,7 @@ const QUOTA_HEADERS: [HeaderName; 3] = [
 /// The result of the checks that run before a request's handler.
 pub(super) struct Admission {
     /// The response to send instead of running the handler.
-    pub(super) refusal: Option<Box<Response>>,
+    pub(super) rejection: Option<Box<Response>>,
     arrived: Nanos,
     client: Option<Client>,
     /// The request's origin, if CORS allows it to read the response.
@@ -67,7 +67,7 @@ impl Admission {
             app.settings().origins.iter().any(|known| known.as_bytes() == origin.as_bytes())
         };
         let origin = request.headers().get(header::ORIGIN).filter(is_known).cloned();
-        let refusal = match allowed {
+        let rejection = match allowed {
             Err(problem) => Some(problem.into_response()),
             // A CORS preflight request of an allowed origin.
             Ok(()) if request.method() == Method::OPTIONS && origin.is_some() => {
@@ -75,7 +75,7 @@ impl Admission {
             }
             Ok(()) => None,
         };
-        Self { refusal: refusal.map(Box::new), arrived, client, origin }
+        Self { rejection: rejection.map(Box::new), arrived, client, origin }
     }
 
     pub(super) fn add_headers(self, app: &App, mut response: Response) -> Response {

@@ -167,7 +167,7 @@ fn finish(state: Router<Arc<App>>, app: &Arc<App>) -> Router {
 /// axum layer allocates and copies the request several times.
 async fn around_all(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
     let mut admission = guard::Admission::of(&app, &mut request);
-    let response = match admission.refusal.take() {
+    let response = match admission.rejection.take() {
         Some(response) => *response,
         None if reads::is_read(&request) => {
             reads::move_aside(&app, respond(Arc::clone(&app), request, next)).await

@@ -17,7 +17,7 @@ use axum::response::Response;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::OrderId;
+use wire::{InstrumentId, OrderId, Symbol};
 use wire::terms::Trading;
 
 /// A participant's own kill switch.
@@ -191,6 +191,6 @@ async fn send(
     trading::require_rules_6(app, "participant")?;
     let scope = CancelScope::Participant { only, trading };
     let cancelled =
-        trading::mass_cancel(app, trader, app.cl_ord_ids.next(), scope, Default::default()).await?;
+        trading::mass_cancel(app, trader, app.cl_ord_ids.next(), scope, InstrumentId(0), Symbol::default()).await?;
     Ok(super::json(&CancelledAll { cancelled }))
 }

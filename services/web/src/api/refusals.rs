@@ -115,15 +115,15 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
                 .later(Nanos::SECOND)
         }
         R::OpenOrdersLimit => {
-            refused(Code::OpenOrdersLimit, "the account has as many open orders as it may have")
+            rejected(Code::OpenOrdersLimit, "the account has as many open orders as it may have")
         }
-        R::MinimumRefused => refused(
+        R::MinimumRefused => rejected(
             Code::Rejected,
             "the minimum quantity must be a multiple of the lot and not above the quantity",
         ),
         R::ExpiryRefused => rule("expireTime", Code::InvalidTime, "expireTime must be in the future"),
         R::Quarantined => {
-            refused(Code::Rejected, "the exchange could not execute this request and has skipped it")
+            rejected(Code::Rejected, "the exchange could not execute this request and has skipped it")
         }
         R::InstrumentRefused
         | R::UnknownTrade
@@ -138,7 +138,7 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
         | R::AccountMoved
         | R::UnknownHold
         | R::AccountInUse
-        | R::Unbalanced => refused(Code::Rejected, "the exchange rejected the request"),
+        | R::Unbalanced => rejected(Code::Rejected, "the exchange rejected the request"),
     }
 }
 
@@ -182,7 +182,7 @@ fn rule(field: &'static str, code: Code, detail: impl Into<String>) -> Problem {
     Problem::rule(field, code, detail)
 }
 
-fn refused(code: Code, detail: &str) -> Problem {
+fn rejected(code: Code, detail: &str) -> Problem {
     Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail)
 }
 

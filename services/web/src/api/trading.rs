@@ -184,7 +184,7 @@ async fn place_order(
         if let Some(key) = &key {
             app.hashed_keys.remember(cl_ord_id, &key.text);
         }
-        let json = Order::requested(terms, (cl_ord_id, account), &state);
+        let json = Order::requested(terms, cl_ord_id, account, &state);
         let known = KnownOrder { owner: session, cl_ord_id, entered_as: cl_ord_id, terms, decimals, json };
         (request, requested, Box::new(known))
     };
@@ -198,7 +198,7 @@ async fn place_order(
     {
         return repeated(first);
     }
-    match send_request(app, (trader, session), request).await? {
+    match send_request(app, trader, session, request).await? {
         RequestOutcome::Reported(report) => {
             known.update(&report);
             (known.json.id, known.json.creation_time) = (report.order.to_string(), millis(report.at));
@@ -299,7 +299,7 @@ async fn change_known(
     (changed.json.price, changed.json.stop_price) = (text(terms.price), text(terms.stop_price));
     changed.terms = terms;
     let kind = RequestKind::Replace(known.cl_ord_id, terms, decimals);
-    alter(app, trader, id, key.as_ref(), changed, (symbol, kind), &is_same).await
+    alter(app, trader, id, key.as_ref(), changed, Alteration { symbol, kind }, &is_same).await
 }
 
 /// Cancels an order.
@@ -318,7 +318,13 @@ pub(super) async fn cancel(
     let known = find_known(app, trader, id)?;
     let (symbol, _) = symbol_and_decimals(app, known.terms.instrument)?;
     let kind = RequestKind::Cancel(known.cl_ord_id);
-    alter(app, trader, id, key.as_ref(), Box::new(known), (symbol, kind), &is_same).await
+    alter(app, trader, id, key.as_ref(), Box::new(known), Alteration { symbol, kind }, &is_same).await
+}
+
+/// A request to replace or cancel an order, with the order's symbol.
+struct Alteration {
+    symbol: Symbol,
+    kind: RequestKind,
 }
 
 /// Sends a replace or cancel. `known` is the order's expected state afterwards; the quantities and status are
@@ -329,7 +335,7 @@ async fn alter(
     id: OrderId,
     key: Option<&IdempotencyKey>,
     mut known: Box<KnownOrder>,
-    (symbol, kind): (Symbol, RequestKind),
+    Alteration { symbol, kind }: Alteration,
     is_same: &impl Fn(&ExecutedRequest) -> bool,
 ) -> Answered {
     let cl_ord_id = cl_ord_id_of(app, key);
@@ -343,7 +349,7 @@ async fn alter(
         account: wire::AccountId(0),
         kind,
     };
-    match send_request(app, (trader, known.owner), request).await? {
+    match send_request(app, trader, known.owner, request).await? {
         RequestOutcome::Reported(report) if report.order == id => {
             if matches!(kind, RequestKind::Replace(..)) {
                 known.cl_ord_id = cl_ord_id;
@@ -394,7 +400,7 @@ pub(crate) async fn cancel_all(
         }
         None => (CancelScope::Session, InstrumentId(0), Symbol::default()),
     };
-    cancelled(mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, (instrument, symbol)).await?)
+    cancelled(mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, instrument, symbol).await?)
 }
 
 /// Sends a mass cancel, and returns how many orders it has cancelled.
@@ -403,7 +409,7 @@ pub(super) async fn mass_cancel(
     trader: Trader,
     cl_ord_id: ClOrdId,
     scope: CancelScope,
-    (instrument, symbol): (InstrumentId, Symbol),
+    instrument: InstrumentId, symbol: Symbol,
 ) -> Result<u32, Problem> {
     let kind = RequestKind::CancelAll(scope);
     let request = ExchangeRequest {
@@ -416,7 +422,7 @@ pub(super) async fn mass_cancel(
         side: Side::Buy,
         kind,
     };
-    match send_request(app, (trader, owner_of_new_orders(app, trader).await?), request).await? {
+    match send_request(app, trader, owner_of_new_orders(app, trader).await?, request).await? {
         RequestOutcome::CancelledAll { orders, event } => {
             app.answered.record_event(event);
             Ok(orders)
@@ -444,7 +450,7 @@ pub(crate) async fn cancel_after(
 ) -> Result<(), Problem> {
     // Skip the trading day check: setting a deadline again is harmless on any day.
     trader.first_attempt = None;
-    mass_cancel(app, trader, cl_ord_id, scope, Default::default()).await.map(|_| ())
+    mass_cancel(app, trader, cl_ord_id, scope, InstrumentId(0), Symbol::default()).await.map(|_| ())
 }
 
 /// The session or key that owns a trader's new orders in the engine, which is the same at every web node. For
@@ -558,7 +564,7 @@ fn read_own_key(fields: &mut Fields) -> Result<Option<IdempotencyKey>, Problem> 
 
 async fn send_request(
     app: &App,
-    (trader, owner): (Trader, SessionId),
+    trader: Trader, owner: SessionId,
     mut request: ExchangeRequest,
 ) -> Result<RequestOutcome, Problem> {
     let Some(router) = &app.router else {
@@ -567,7 +573,7 @@ async fn send_request(
     };
     trading_day::check(app, trader).await?;
     request.first_attempt = request.first_attempt.filter(|_| app.state().rules.rejects_late_retries());
-    router.request((trader.session, owner), request).await.map_err(unanswered)
+    router.request(trader.session, owner, request).await.map_err(unanswered)
 }
 
 /// The error for a request without an outcome.

@@ -92,10 +92,10 @@ impl Channel {
     }
 
     /// Drops the updates up to event `seq`.
-    pub(crate) fn forget_upto(&self, seq: u64) {
+    pub(crate) fn evict_upto(&self, seq: u64) {
         let mut log = lock(&self.log);
-        let forgotten = log.updates.partition_point(|update| update.seq <= seq);
-        log.updates.drain(..forgotten);
+        let evicted = log.updates.partition_point(|update| update.seq <= seq);
+        log.updates.drain(..evicted);
         if log.updates.is_empty() {
             log.updates.shrink_to_fit();
         }

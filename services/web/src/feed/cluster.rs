@@ -143,10 +143,10 @@ pub(crate) struct Summary {
 
 impl LatencySamples {
     /// Records an event that was just applied.
-    pub(crate) fn record(&self, stamped: Nanos, now: Nanos) {
+    pub(crate) fn record(&self, sequenced: Nanos, now: Nanos) {
         let mut latency = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if latency.len() < MAX_SAMPLES {
-            latency.push(u32::try_from(now.since(stamped).0 / 1_000).unwrap_or(u32::MAX));
+            latency.push(u32::try_from(now.since(sequenced).0 / 1_000).unwrap_or(u32::MAX));
         }
     }
 

@@ -28,7 +28,7 @@ pub(super) struct PostingUpdate {
 /// The log cannot be read.
 pub(super) fn next_update(
     app: &App,
-    (owner, has_all): (ParticipantId, bool),
+    owner: ParticipantId, has_all: bool,
     seen: Option<u64>,
 ) -> io::Result<PostingUpdate> {
     let (statement, last, history) = {

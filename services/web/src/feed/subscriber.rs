@@ -222,7 +222,7 @@ impl Subscriber {
         owner: ParticipantId,
     ) -> Result<(), Disconnected> {
         let subscription = &mut self.subscriptions[at];
-        match postings::next_update(app, (owner, subscription.has_all), subscription.seen) {
+        match postings::next_update(app, owner, subscription.has_all, subscription.seen) {
             Ok(PostingUpdate { text, seen, has_more }) => {
                 subscription.seen = Some(seen);
                 if has_more {

@@ -33,7 +33,7 @@ impl UpdateBudget {
         {
             self.len -= len;
             if let Some(channel) = channel.upgrade() {
-                channel.forget_upto(seq);
+                channel.evict_upto(seq);
             }
         }
     }

@@ -129,16 +129,14 @@ impl<R: Record> LogView<R> {
     ) -> io::Result<()> {
         let Some(log) = &self.file else { return Ok(()) };
         let (path, reasons) = (path_beside(log), ANCHOR | if is_complete { COMPLETE } else { 0 });
-        let aside = path.with_extension("new");
-        let mut file = BufWriter::new(File::create(&aside)?);
-        for entry in
-            entries.chain([self.require(anchor).map(|record| Kept { number: anchor, reasons, record })])
-        {
-            file.write_all(&entry?.encode())?;
-        }
-        file.into_inner()?.sync_all()?;
-        std::fs::rename(aside, &path)?;
-        File::open(path.with_file_name("."))?.sync_all()?;
+        let last = self.require(anchor).map(|record| Kept { number: anchor, reasons, record });
+        atomic_file::replace_with(&path, &path.with_extension("new"), |file| {
+            let mut file = BufWriter::new(file);
+            for entry in entries.chain([last]) {
+                file.write_all(&entry?.encode())?;
+            }
+            file.flush()
+        })?;
         archived::remove_beginning(&log.path, anchor * size_of::<R>() as u64)
     }
 }

@@ -249,7 +249,7 @@ impl History {
     }
 
     /// Stops using the files after a disk failure. From then on only the newest records are kept, in memory.
-    pub(crate) fn forget_files(&mut self) {
+    pub(crate) fn stop_using_files(&mut self) {
         self.directory = None;
         self.due.clear();
     }

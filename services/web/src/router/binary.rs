@@ -125,7 +125,7 @@ impl OrderReports {
 /// log's events if the gateway dies.
 pub(super) async fn request(
     client: &Client,
-    (owner, pending): (SessionId, &PendingRequests),
+    owner: SessionId, pending: &PendingRequests,
     request: &ExchangeRequest,
 ) -> Result<RequestOutcome, RequestError> {
     let mut waiting = pending.register(owner, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
@@ -155,7 +155,7 @@ pub(super) async fn request(
             }
             Err(error) => error,
         };
-        refusal(error).map(|(reason, retryable)| RequestOutcome::GatewayRejected { reason, retryable })
+        rejection(error).map(|(reason, retryable)| RequestOutcome::GatewayRejected { reason, retryable })
     };
     tokio::select! {
         biased;
@@ -166,7 +166,7 @@ pub(super) async fn request(
 
 /// Converts a gateway's rejection into its reason and whether it is retryable. Other failures become a
 /// `RequestError`.
-fn refusal(error: Error) -> Result<(String, bool), RequestError> {
+fn rejection(error: Error) -> Result<(String, bool), RequestError> {
     match error {
         Error::Refused { code, text } => Ok((text.to_string(), code == RejectCode::Busy)),
         Error::NotSent(_) => Err(RequestError::Unreachable),
@@ -230,7 +230,7 @@ fn message(
 pub(crate) async fn request_operations(
     client: &Client,
     key: Option<SessionId>,
-    (operations, in_order): (&[OwnedOperation], bool),
+    operations: &[OwnedOperation], in_order: bool,
     code_of: impl Fn(CurrencyId) -> Option<CurrencyCode>,
 ) -> Vec<Result<LedgerOutcome, RequestError>> {
     let for_key =
@@ -251,7 +251,7 @@ pub(crate) async fn request_operations(
             Ok(LedgerOutcome::Reported(Box::new(LedgerReport { currency: last.1, ..ledger_report(&result) })))
         }
         Err(error) => {
-            refusal(error).map(|(reason, retryable)| LedgerOutcome::GatewayRejected { reason, retryable })
+            rejection(error).map(|(reason, retryable)| LedgerOutcome::GatewayRejected { reason, retryable })
         }
     };
     results.into_iter().map(outcome).collect()

@@ -163,13 +163,13 @@ impl OrderRouter {
     /// The request was not sent, or its outcome is unknown.
     pub(crate) async fn request(
         &self,
-        (session, owner): (SessionId, SessionId),
+        session: SessionId, owner: SessionId,
         request: ExchangeRequest,
     ) -> Result<RequestOutcome, RequestError> {
         let session_handle = match self.route(session, owner != session || session.is_key()).await? {
             Route::Fix(handle) => handle,
             Route::Binary(client) => {
-                return binary::request(&client, (owner, &self.pending), &request).await;
+                return binary::request(&client, owner, &self.pending, &request).await;
             }
         };
         let until = Instant::now() + REQUEST_TIMEOUT;
@@ -194,7 +194,7 @@ impl OrderRouter {
     /// most once.
     pub(crate) async fn request_ledger_in_order(
         &self,
-        (session, handle): (SessionId, &FixHandle),
+        session: SessionId, handle: &FixHandle,
         requests: &[(ClOrdId, LedgerRequest)],
     ) -> Vec<Result<LedgerOutcome, RequestError>> {
         let mut outcomes = vec![Err(RequestError::Unreachable); requests.len()];
@@ -276,7 +276,7 @@ mod tests {
         let runtime =
             tokio::runtime::Builder::new_current_thread().enable_time().build().expect("it needs no threads");
         let outcomes = runtime.block_on(async {
-            tokio::join!(router.request_ledger_in_order((SESSION, &handle), &sent), last_gateway_is_lost).0
+            tokio::join!(router.request_ledger_in_order(SESSION, &handle, &sent), last_gateway_is_lost).0
         });
         assert_eq!(outcomes, [Err(RequestError::Unknown), Err(RequestError::Duplicate)]);
     }

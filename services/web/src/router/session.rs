@@ -240,7 +240,7 @@ impl FixClient {
     }
 
     fn check_silence(&mut self, session: &mut Session<MemoryOutbox>) -> Result<(), ConnectionEnd> {
-        self.forget_answered();
+        self.evict_answered();
         let now = self.clock.now();
         if self.silence_deadline(session).is_none_or(|at| now < at) {
             return Ok(());
@@ -257,7 +257,7 @@ impl FixClient {
         !self.sent.is_empty()
     }
 
-    fn forget_answered(&mut self) {
+    fn evict_answered(&mut self) {
         while self.sent.front().is_some_and(|(_, request)| !self.is_pending(request)) {
             self.sent.pop_front();
         }
@@ -273,7 +273,7 @@ impl FixClient {
 
     /// Sends these requests and all others in the queue, so that they share one socket write.
     fn send_waiting(&mut self, session: &mut Session<MemoryOutbox>, first: Vec<ExchangeRequest>) {
-        self.forget_answered();
+        self.evict_answered();
         if !self.has_unanswered() && !self.is_probed {
             self.restart_silence();
         }

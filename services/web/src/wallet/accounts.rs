@@ -373,7 +373,7 @@ impl Accounts {
     /// Updates a balance after an order has reserved or released funds, which creates no posting.
     pub(super) fn set_funds(
         &mut self,
-        (account, currency): (AccountId, CurrencyId),
+        account: AccountId, currency: CurrencyId,
         available: Money,
         withheld: Money,
     ) {

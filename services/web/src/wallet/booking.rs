@@ -154,7 +154,7 @@ impl<'a> Booking<'a> {
     fn push(&mut self, owner: ParticipantId, posting: Posting) -> Place {
         let number = self.history.end(LogKey::Postings(owner));
         let (previous, nth) = self.wallet.accounts.post(&posting, number);
-        self.wallet.append(self.history, (owner, number), Posting { previous, nth, ..posting });
+        self.wallet.append(self.history, owner, number, Posting { previous, nth, ..posting });
         if !self.wallet.changed.contains(&owner) {
             self.wallet.changed.push(owner);
         }
@@ -403,7 +403,7 @@ impl<'a> Booking<'a> {
             _ => ClOrdId::default(),
         };
         let posting = Posting {
-            kind: PostingKind::Refused,
+            kind: PostingKind::Rejected,
             id,
             hold,
             reason,
@@ -417,9 +417,9 @@ impl<'a> Booking<'a> {
 }
 
 /// Whether a rejection under rules versions 3 to 5 consumed a previously unused id.
-fn is_final(refusal: &TransferRejected) -> bool {
+fn is_final(rejection: &TransferRejected) -> bool {
     let is_passing = matches!(
-        refusal.reason,
+        rejection.reason,
         RejectReason::BookFull
             | RejectReason::DropCopyOnly
             | RejectReason::DuplicateClOrdId
@@ -432,6 +432,6 @@ fn is_final(refusal: &TransferRejected) -> bool {
             | RejectReason::UnknownParticipant
     );
     // Exclude the probes that consistent reads send to learn the log's position.
-    let is_probe = zerocopy::IntoBytes::as_bytes(&{ refusal.id }).starts_with(b"~>X");
-    !is_passing && !is_probe && { refusal.first }.0 == 0
+    let is_probe = zerocopy::IntoBytes::as_bytes(&{ rejection.id }).starts_with(b"~>X");
+    !is_passing && !is_probe && { rejection.first }.0 == 0
 }

@@ -149,14 +149,14 @@ impl Wallet {
 
     /// Appends a posting to a participant's log as record `number`, after filling in its balance's total
     /// credits.
-    fn append(&mut self, history: &mut History, (owner, number): (ParticipantId, u64), posting: Posting) {
+    fn append(&mut self, history: &mut History, owner: ParticipantId, number: u64, posting: Posting) {
         let posting = Posting { credits: self.accounts.add_credit(&posting), ..posting };
         // Track a hold only under its requester. A custodian's hold belongs to the custodian, not to the
         // account's owner.
         if [owner, ParticipantId(0)].contains(&{ posting.requester }) {
             self.holds.open(owner, number, &posting);
         }
-        self.index_reference((owner, number), &posting);
+        self.index_reference(owner, number, &posting);
         history.push(LogKey::Postings(owner), &posting);
     }
 

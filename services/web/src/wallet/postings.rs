@@ -37,7 +37,7 @@ pub(crate) enum PostingKind {
     /// The requester's copy of a leg on another participant's account.
     ForeignLeg = 9,
     /// A request was rejected, and its id consumed. No balance has changed.
-    Refused = 10,
+    Rejected = 10,
     /// Money was put on hold for a cross-cluster transfer.
     Sent = 11,
     /// A request that changes no balance was executed. Since rules version 6.
@@ -148,8 +148,8 @@ pub(super) fn as_id(name: AccountName) -> ClOrdId {
 impl Posting {
     /// Whether this record changes one of the log owner's balances, as opposed to only recording a request.
     pub(crate) const fn changes_account(&self) -> bool {
-        use PostingKind::{Executed, ForeignLeg, Refused};
-        !matches!(self.kind, ForeignLeg | Refused | Executed) && self.detail != CUSTODY
+        use PostingKind::{Executed, ForeignLeg, Rejected};
+        !matches!(self.kind, ForeignLeg | Rejected | Executed) && self.detail != CUSTODY
     }
 
     /// For a cross-cluster transfer, the credit account in the destination cluster.
@@ -164,7 +164,7 @@ impl Posting {
     }
 
     /// The more specific cause of a rejection, if any.
-    pub(crate) fn refusal_detail(&self) -> Option<RefusalDetail> {
+    pub(crate) fn rejection_detail(&self) -> Option<RefusalDetail> {
         RefusalDetail::try_read_from_bytes(&[self.detail]).ok()
     }
 
@@ -196,7 +196,7 @@ impl Posting {
             other: AccountId(0),
             currency: CurrencyId(0),
             code: 0,
-            kind: PostingKind::Refused,
+            kind: PostingKind::Rejected,
             leg: 0,
             legs: 0,
             reason: 0,

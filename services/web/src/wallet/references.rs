@@ -19,7 +19,7 @@ fn key(reference: [u8; 16]) -> [u8; 20] {
 
 impl Wallet {
     /// Indexes a posting by its reference, if it has one. `number` is its record number in the owner's log.
-    pub(super) fn index_reference(&mut self, (owner, number): (ParticipantId, u64), posting: &Posting) {
+    pub(super) fn index_reference(&mut self, owner: ParticipantId, number: u64, posting: &Posting) {
         let entry = (owner, posting.event, posting.reference);
         if posting.reference != [0; 16] && std::mem::replace(&mut self.last_reference, entry) != entry {
             self.references.insert_key(owner, IdKind::Reference, key(posting.reference), number);

@@ -30,7 +30,7 @@ impl Wallet {
     pub(crate) fn apply_order(
         &mut self,
         event: &Event<'_>,
-        (ledger, orders): (&Ledger, &OrderManager),
+        ledger: &Ledger, orders: &OrderManager,
         history: &mut History,
     ) -> Option<()> {
         let header = event.header();
@@ -60,10 +60,10 @@ impl Wallet {
                 };
                 let number = history.end(LogKey::Postings(owner));
                 let (previous, nth) = self.accounts.post(&posting, number);
-                self.append(history, (owner, number), Posting { previous, nth, ..posting });
+                self.append(history, owner, number, Posting { previous, nth, ..posting });
                 self.changed = vec![owner];
             }
-            self.accounts.set_funds((account, currency), available, withheld);
+            self.accounts.set_funds(account, currency, available, withheld);
         }
         Some(())
     }

@@ -291,7 +291,7 @@ impl TransferIndex {
     }
 
     /// Stops using the index files after a disk failure. From then on only recent ids are kept, in memory.
-    pub(crate) fn forget_files(&mut self) {
+    pub(crate) fn stop_using_files(&mut self) {
         self.directory = None;
         self.is_incomplete = true;
         self.runs.clear();

@@ -111,8 +111,8 @@ impl Wallet {
         let event = self.positions.without_step(first.event, first.at, first.leg);
         let Posting { held, code, reference, .. } = first;
         for (owner, posting) in postings {
-            let place = (*owner, history.end(LogKey::Postings(*owner)));
-            self.append(history, place, Posting { event, requester, held, code, reference, ..*posting });
+            let number = history.end(LogKey::Postings(*owner));
+            self.append(history, *owner, number, Posting { event, requester, held, code, reference, ..*posting });
         }
     }
 }

@@ -407,7 +407,7 @@ impl PostingView {
             PostingKind::Trade => PostingType::Trade,
             PostingKind::Fee => PostingType::Fee,
             PostingKind::Correction => PostingType::Correction,
-            PostingKind::ForeignLeg | PostingKind::Refused | PostingKind::Executed => return None,
+            PostingKind::ForeignLeg | PostingKind::Rejected | PostingKind::Executed => return None,
         };
         let (currency, other) = (posting.currency, posting.other);
         let money = |value: Money| amount_of(state, currency, value);
@@ -577,7 +577,7 @@ impl TransferView {
             cluster: None,
         };
         let legs = match first.kind {
-            PostingKind::Refused | PostingKind::Void | PostingKind::Executed => Vec::new(),
+            PostingKind::Rejected | PostingKind::Void | PostingKind::Executed => Vec::new(),
             PostingKind::Leg | PostingKind::ForeignLeg => {
                 postings.iter().map(|posting| leg(posting.account, posting.amount)).collect()
             }
@@ -593,7 +593,7 @@ impl TransferView {
         let status = match (first.kind, end.map(|end| end.kind)) {
             _ if has_arrived == Some(true) => TransferStatus::Success,
             _ if has_arrived == Some(false) => TransferStatus::Failed,
-            (PostingKind::Refused, _) => TransferStatus::Refused,
+            (PostingKind::Rejected, _) => TransferStatus::Refused,
             (PostingKind::Sent, None) => TransferStatus::Pending,
             (PostingKind::Sent, Some(PostingKind::Post)) => TransferStatus::Success,
             (PostingKind::Sent, Some(_)) => TransferStatus::Failed,
@@ -607,7 +607,7 @@ impl TransferView {
         let reason = end.map_or(first.reason, |end| end.reason);
         // Drop `LinkedFailed` to match the group's original response, which gave the reason of the operation
         // at fault.
-        let detail = first.refusal_detail().filter(|detail| *detail != RefusalDetail::LinkedFailed);
+        let detail = first.rejection_detail().filter(|detail| *detail != RefusalDetail::LinkedFailed);
         let problem = match (has_arrived, RejectReason::try_read_from_bytes(&[reason]), detail) {
             (Some(false), ..) => Some(super::problems::returned()),
             (Some(true), ..) | (_, Err(_), _) => None,

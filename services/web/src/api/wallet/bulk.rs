@@ -87,7 +87,7 @@ pub(in crate::api) async fn bulk(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Problem> {
-    groups::refuse_key(&headers)?;
+    groups::reject_key(&headers)?;
     let mut fields = Fields::of_body(&body)?;
     let requests = fields.objects("requests", &REQUESTS)?;
     fields.finish()?;

@@ -39,14 +39,14 @@ pub(in crate::api) async fn execute(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Answer, Problem> {
-    refuse_key(&headers)?;
+    reject_key(&headers)?;
     let group = read(&app, trader, Fields::of_body(&body)?)?;
     count(&app, trader, OPERATIONS, group.requests().len())?;
     writes::execute_one(&app, trader, group).await
 }
 
 /// Rejects an Idempotency-Key header on a batch or group, whose items carry their own ids.
-pub(super) fn refuse_key(headers: &HeaderMap) -> Result<(), Problem> {
+pub(super) fn reject_key(headers: &HeaderMap) -> Result<(), Problem> {
     let detail = "the requests of a batch or group have ids of their own: transaction_id";
     match IdempotencyKey::of_header(headers)? {
         Some(_) => Err(Problem::rule(IDEMPOTENCY_KEY, Code::UnknownField, detail)),

@@ -244,7 +244,7 @@ pub(in crate::api) async fn steps(
         let result = match operation {
             Err(outcome) => Ok(StepResult { outcome, position: None }),
             Ok(operation) => match reports.next().expect("one result for each operation") {
-                Ok(report) => result_of(&app, trader, (step, &operation), &report, &mut late).await,
+                Ok(report) => result_of(&app, trader, step, &operation, &report, &mut late).await,
                 Err(problem) => Err(problem),
             },
         };
@@ -266,15 +266,15 @@ fn operation_of(bytes: &[u8]) -> Result<OwnedOperation, Outcome> {
 async fn result_of(
     app: &App,
     trader: Trader,
-    (step, operation): (&Instruction, &OwnedOperation),
+    step: &Instruction, operation: &OwnedOperation,
     report: &LedgerReport,
     late: &mut Option<Problem>,
 ) -> Result<StepResult, Problem> {
     let position =
         report.history.map(|history| Position { history: Token(history.chain), seq: report.event.0 });
-    let refusal = if let LedgerResult::Rejected { reason, .. } = report.result { Some(reason) } else { None };
-    let outcome = step.outcome(refusal.map(|reason| (reason, report.detail)));
-    if let (None, Some(reason)) = (&outcome, refusal) {
+    let rejection = if let LedgerResult::Rejected { reason, .. } = report.result { Some(reason) } else { None };
+    let outcome = step.outcome(rejection.map(|reason| (reason, report.detail)));
+    if let (None, Some(reason)) = (&outcome, rejection) {
         if late.is_none() {
             *late = wait_for_position(app, report.event).await.err();
         }
@@ -305,11 +305,11 @@ fn used_id(
         let state = app.state();
         (is_paid(first) && Some(name_of(&state, first.account)) == via, DetailsLog::of(&state.history))
     };
-    let refusal = RejectReason::try_read_from_bytes(&[first.reason])
+    let rejection = RejectReason::try_read_from_bytes(&[first.reason])
         .ok()
-        .filter(|_| first.kind == PostingKind::Refused);
+        .filter(|_| first.kind == PostingKind::Rejected);
     let entry = is_credit.then(|| paid_entry(app, first, &details)).transpose()?;
-    Ok(Some(UsedId { refusal, fingerprint: known.fingerprint(), entry }))
+    Ok(Some(UsedId { refusal: rejection, fingerprint: known.fingerprint(), entry }))
 }
 
 /// Whether the posting is the debit side of an immediate transfer.

@@ -27,7 +27,7 @@ pub(super) struct KnownTransfer {
 
 impl KnownTransfer {
     /// Reads the rest of a request, given its first posting and that posting's record number.
-    pub(super) fn at(log: &LogView<Posting>, (number, first): (u64, Posting)) -> io::Result<Self> {
+    pub(super) fn at(log: &LogView<Posting>, number: u64, first: Posting) -> io::Result<Self> {
         let postings = if first.legs > 1 { log.range(number, first.legs.into())? } else { vec![first] };
         let is_paid = matches!(first.kind, PostingKind::Transfer | PostingKind::Post);
         // Look two records ahead, because a custodian's copy may lie between the debit and the credit.
@@ -57,7 +57,7 @@ impl KnownTransfer {
         {
             view.reference = of_hold.reference().map(str::to_owned).or(view.reference);
         }
-        if first.kind == PostingKind::Refused && !{ first.hold }.is_empty() {
+        if first.kind == PostingKind::Rejected && !{ first.hold }.is_empty() {
             let held = find_request(app, first.requester, first.hold)?
                 .and_then(|known| known.postings.first().copied());
             let problem = match held {
@@ -114,13 +114,13 @@ pub(super) fn find_with_position(
         (search(IdKind::Request), search(IdKind::Resolution), log, position)
     };
     let find = || {
-        let Some(first) = request.find(&log)? else { return Ok(None) };
-        let known = KnownTransfer::at(&log, first)?;
-        let is_held = matches!(first.1.kind, PostingKind::Hold | PostingKind::Sent);
-        let Some(end) = is_held.then(|| end.find(&log)).transpose()?.flatten() else {
+        let Some((number, first)) = request.find(&log)? else { return Ok(None) };
+        let known = KnownTransfer::at(&log, number, first)?;
+        let is_held = matches!(first.kind, PostingKind::Hold | PostingKind::Sent);
+        let Some((number, end)) = is_held.then(|| end.find(&log)).transpose()?.flatten() else {
             return Ok(Some(known));
         };
-        Ok(Some(KnownTransfer { end: Some(end.1), credit: KnownTransfer::at(&log, end)?.credit, ..known }))
+        Ok(Some(KnownTransfer { end: Some(end), credit: KnownTransfer::at(&log, number, end)?.credit, ..known }))
     };
     find().map(|known| (known, position)).map_err(|error| history_unavailable(&error))
 }
@@ -160,9 +160,9 @@ impl Repetitions {
                 let search = app.state().wallet.transfers.search(self.owner, IdKind::Request, id);
                 first = search.find(&self.log)?;
             }
-            let Some(first) = first else { return Ok(None) };
-            let known = KnownTransfer::at(&self.log, first)?;
-            self.next.set(Some(first.0 + known.postings.len() as u64 + u64::from(known.credit.is_some())));
+            let Some((number, first)) = first else { return Ok(None) };
+            let known = KnownTransfer::at(&self.log, number, first)?;
+            self.next.set(Some(number + known.postings.len() as u64 + u64::from(known.credit.is_some())));
             Ok(Some(known))
         };
         find().or_else(|error| {

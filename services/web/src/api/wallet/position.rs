@@ -102,7 +102,7 @@ pub(crate) async fn check_not_lost(
 }
 
 /// Adds the `Lockstep-Seq` header with the log position that the response reflects.
-pub(crate) fn stamped(answer: impl IntoResponse, position: Outbound) -> Response {
+pub(crate) fn with_position(answer: impl IntoResponse, position: Outbound) -> Response {
     ([(SEQ, position.0)], answer).into_response()
 }
 

@@ -110,7 +110,7 @@ pub(super) fn check_not_overtaken(app: &App, trader: Trader, asked: &batch::Reso
             find_transfer(app, trader, id)?.and_then(|known| Some(known.postings.first()?.event)),
         )
     };
-    if position(asked.id)?.zip(position(asked.hold)?).is_some_and(|(refused, held)| refused < held) {
+    if position(asked.id)?.zip(position(asked.hold)?).is_some_and(|(rejected, held)| rejected < held) {
         return Err(problems::overtook_its_hold());
     }
     Ok(())
@@ -152,7 +152,7 @@ fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperat
             reference,
         }))
     };
-    let refuse = |why: &str| Err(Problem::new(StatusCode::CONFLICT, Code::NotReversible, why));
+    let reject = |why: &str| Err(Problem::new(StatusCode::CONFLICT, Code::NotReversible, why));
     let operation = match (first.kind, posted) {
         (PostingKind::Transfer, _) => transfer(first)?,
         (PostingKind::Hold, Some(posted)) => transfer(&posted)?,
@@ -164,14 +164,14 @@ fn reverse(app: &App, trader: Trader, reversal: &Reversal) -> Result<OwnedOperat
             OwnedOperation::new(&batch::Legs { id, currency, code, reference })
                 .with_bytes(AttachmentKind::Legs, legs.as_bytes())
         }
-        (PostingKind::Hold, None) => return refuse("this hold was not posted: void it if it is still open"),
+        (PostingKind::Hold, None) => return reject("this hold was not posted: void it if it is still open"),
         // Allow reversal only under the hold's id. Accepting the post's id too would let the same money be
         // reversed twice.
-        (PostingKind::Post, _) => return refuse("this is the id of a post: reverse the hold, under its id"),
+        (PostingKind::Post, _) => return reject("this is the id of a post: reverse the hold, under its id"),
         (PostingKind::Sent, _) => {
-            return refuse("this money went to another cluster: send it back from there");
+            return reject("this money went to another cluster: send it back from there");
         }
-        _ => return refuse("this request has moved no money, so there is nothing to reverse"),
+        _ => return reject("this request has moved no money, so there is nothing to reverse"),
     };
     Ok(details.attach(operation.with(&Reverses { original: reversal.original })))
 }

@@ -13,17 +13,17 @@ use zerocopy::TryFromBytes;
 /// The error for a request that the ledger rejected.
 pub(super) fn of(reason: RejectReason) -> Problem {
     use RejectReason as R;
-    let refused = |code, detail: &str| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail);
+    let rejected = |code, detail: &str| Problem::new(StatusCode::UNPROCESSABLE_ENTITY, code, detail);
     match reason {
-        R::UnknownAccount => refused(Code::UnknownAccount, "there is no such account: open it first"),
+        R::UnknownAccount => rejected(Code::UnknownAccount, "there is no such account: open it first"),
         R::AccountNotPermitted => Problem::new(
             StatusCode::FORBIDDEN,
             Code::NotPermitted,
             "the debit account does not belong to this key's owner",
         ),
-        R::InsufficientFunds => refused(Code::InsufficientFunds, "the debit account has insufficient funds"),
+        R::InsufficientFunds => rejected(Code::InsufficientFunds, "the debit account has insufficient funds"),
         R::AccountStatus => {
-            refused(Code::AccountStatus, "an account is frozen or closed, or may only receive")
+            rejected(Code::AccountStatus, "an account is frozen or closed, or may only receive")
         }
         R::AccountMoved => moved(None),
         R::AccountInUse => Problem::new(
@@ -31,21 +31,21 @@ pub(super) fn of(reason: RejectReason) -> Problem {
             Code::AccountInUse,
             "the account has money or open holds: empty it before you close it",
         ),
-        R::UnknownCurrency => refused(Code::UnknownCurrency, "there is no such currency"),
+        R::UnknownCurrency => rejected(Code::UnknownCurrency, "there is no such currency"),
         R::AlreadyDefined => {
             Problem::new(StatusCode::CONFLICT, Code::AccountExists, "this name is taken: choose another one")
         }
         R::Unbalanced => {
-            refused(Code::Unbalanced, "the amounts do not add up to zero, or an account is named twice")
+            rejected(Code::Unbalanced, "the amounts do not add up to zero, or an account is named twice")
         }
         R::UnknownHold => unknown_hold(),
         R::IdReused => reused(),
-        R::OutOfRange => refused(
+        R::OutOfRange => rejected(
             Code::InvalidField,
             "an amount is above the limit, the name of the account consists of digits only, or the transaction_id begins with ~>",
         ),
         R::DuplicateClOrdId => reused(),
-        R::BookFull => refused(
+        R::BookFull => rejected(
             Code::Rejected,
             "this key's owner has as many accounts, balances or open holds as it may have: nothing was done",
         ),
@@ -121,7 +121,7 @@ pub(super) fn with_detail(reason: RejectReason, detail: Option<RefusalDetail>) -
 }
 
 /// The error for a rejected operation, with the field at fault.
-pub(super) fn refused(
+pub(super) fn rejected(
     state: &ExchangeState,
     operation: &Operation<'_>,
     reason: RejectReason,
@@ -161,14 +161,14 @@ pub(super) fn refused(
         (Action::Transfer(_), _, 2) => problem.of("to_account"),
         (Action::Open(_), R::AlreadyDefined | R::OutOfRange, _) => problem.of("account"),
         (Action::SetStatus(_) | Action::SetBounds(_) | Action::Describe(_), ..) => {
-            change_refused(problem, reason, detail)
+            change_rejected(problem, reason, detail)
         }
         _ => problem,
     }
 }
 
 /// The error for a change of an account's status, limits or metadata.
-fn change_refused(problem: Problem, reason: RejectReason, detail: Option<RefusalDetail>) -> Problem {
+fn change_rejected(problem: Problem, reason: RejectReason, detail: Option<RefusalDetail>) -> Problem {
     use RejectReason as R;
     let text = match (reason, detail) {
         (_, Some(RefusalDetail::NoCreditRight)) => return problem.of("min_balance"),

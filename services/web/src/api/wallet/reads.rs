@@ -5,7 +5,7 @@ use super::answers::{
 };
 use super::lookup::find_with_position;
 use super::position::{
-    Freshness, catch_up, check_not_lost, history_of, read_history, stamped, wait_for_position, wait_for_time,
+    Freshness, catch_up, check_not_lost, history_of, read_history, with_position, wait_for_position, wait_for_time,
 };
 use super::{find_own_account, owner_of, problems, requests};
 use crate::api::fields::{Fields, Time};
@@ -133,7 +133,7 @@ pub(in crate::api) async fn accounts(
             (page.iter().map(|account| WalletAccount::of(&state, *account)).collect(), state.place.outbound)
         }
     };
-    Ok(stamped(json(&WalletAccounts { accounts, next: next.map(|next| next.to_string()) }), position))
+    Ok(with_position(json(&WalletAccounts { accounts, next: next.map(|next| next.to_string()) }), position))
 }
 
 /// The newest accounts before a cursor whose names start with `prefix`, and the next cursor.
@@ -216,12 +216,12 @@ pub(in crate::api) async fn account(
             (Ok(account), Some(moment)) => (account, moment),
             (found, _) => {
                 let answer = found.map(|account| json(&WalletAccount::of(&state, account)));
-                return Ok(stamped(answer, state.place.outbound));
+                return Ok(with_position(answer, state.place.outbound));
             }
         }
     };
     let (accounts, position) = moment.accounts(&app, &[account]).await?;
-    Ok(stamped(json(&accounts.first()), position))
+    Ok(with_position(json(&accounts.first()), position))
 }
 
 /// The posting history of a client-opened account. Fails for a configured account.
@@ -288,7 +288,7 @@ pub(in crate::api) async fn history(
         Format::Json => json(&Postings { postings, next, history: None, moved_to }),
         Format::Csv => csv::response("history", &PostingView::COLUMNS, &postings, next),
     };
-    Ok(stamped(answer, position))
+    Ok(with_position(answer, position))
 }
 
 /// Lists or searches the changes of all accounts of this key's owner, in the order of the log.
@@ -365,7 +365,7 @@ pub(in crate::api) async fn postings(
         let next = found.has_more.then(|| found.last.to_string());
         Ok(Postings { postings: entry_views(&app, &found)?, next, history, moved_to: None })
     });
-    Ok(stamped(json(&page.await?), position))
+    Ok(with_position(json(&page.await?), position))
 }
 
 /// Shows what became of a request.
@@ -401,7 +401,7 @@ pub(in crate::api) async fn transfer(
         (known, position) = find_with_position(&app, owner, id)?;
     }
     let view = known.ok_or_else(problems::unknown_transfer).and_then(|known| known.view(&app, &asked));
-    Ok(stamped(view.map(|view| json(&view)), position))
+    Ok(with_position(view.map(|view| json(&view)), position))
 }
 
 /// Lists the open holds of this key's owner.
@@ -463,5 +463,5 @@ pub(in crate::api) async fn holds(
         });
         Ok(views.into_iter().flatten().collect())
     });
-    Ok(stamped(json(&Holds { holds: holds.await?, next }), position))
+    Ok(with_position(json(&Holds { holds: holds.await?, next }), position))
 }

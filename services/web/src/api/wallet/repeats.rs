@@ -51,7 +51,7 @@ fn could_have_caused(state: &ExchangeState, operation: &Operation<'_>, postings:
     match operation.action {
         // A rejection records only its reason, so there is nothing to compare. The retry is rejected either
         // way.
-        _ if first.kind == PostingKind::Refused => true,
+        _ if first.kind == PostingKind::Rejected => true,
         Action::Transfer(terms) => {
             let timeout = Nanos(u64::from(terms.timeout) * Nanos::SECOND.0);
             let expires = if timeout == Nanos(0) { Nanos(0) } else { { first.at }.saturating_add(timeout) };
@@ -110,10 +110,10 @@ pub(super) fn fill(app: &App, known: &KnownTransfer, report: &mut LedgerReport) 
     let postings = &known.postings;
     let Some((first, last)) = postings.first().zip(postings.last()) else { return };
     (report.position, report.result, report.detail) = (last.event, LedgerResult::Repeated, None);
-    if first.kind == PostingKind::Refused {
+    if first.kind == PostingKind::Rejected {
         let reason = RejectReason::try_read_from_bytes(&[first.reason]).unwrap_or(RejectReason::IdReused);
         (report.result, report.detail) =
-            (LedgerResult::Rejected { reason, leg: first.leg }, first.refusal_detail());
+            (LedgerResult::Rejected { reason, leg: first.leg }, first.rejection_detail());
         return;
     }
     if first.kind == PostingKind::Executed {

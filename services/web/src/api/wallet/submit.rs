@@ -53,13 +53,13 @@ pub(super) async fn submit(
     let outcomes = match router.route(trader.session, has_batches).await {
         Ok(Route::Binary(client)) => {
             let key = Some(trader.session).filter(|session| session.is_key());
-            request_operations(&client, key, (operations, in_order), |id| {
+            request_operations(&client, key, operations, in_order, |id| {
                 currency(&app.state(), id).map(|found| found.code)
             })
             .await
         }
         Ok(Route::Fix(handle)) => {
-            return submit_as_messages(app, (router, &handle), trader, operations).await;
+            return submit_as_messages(app, router, &handle, trader, operations).await;
         }
         Err(error) => vec![Err(error); operations.len()],
     };
@@ -69,7 +69,7 @@ pub(super) async fn submit(
 /// Sends operations as individual FIX messages, for rules versions 3 to 5, which have no batches.
 async fn submit_as_messages(
     app: &App,
-    (router, handle): (&OrderRouter, &FixHandle),
+    router: &OrderRouter, handle: &FixHandle,
     trader: Trader,
     operations: &[OwnedOperation],
 ) -> Vec<Result<LedgerReport, Problem>> {
@@ -82,7 +82,7 @@ async fn submit_as_messages(
     });
     let requests: Vec<_> = requests.collect();
     let sent: Vec<_> = requests.iter().copied().flatten().collect();
-    let mut outcomes = router.request_ledger_in_order((trader.session, handle), &sent).await.into_iter();
+    let mut outcomes = router.request_ledger_in_order(trader.session, handle, &sent).await.into_iter();
     let result = |request: Option<(_, LedgerRequest)>| {
         let (_, request) = request.ok_or_else(problems::needs_rules_6)?;
         let report = report_of(app, outcomes.next().unwrap_or(Err(RequestError::Unknown)))?;
@@ -231,13 +231,13 @@ impl<'a> Checker<'a> {
         for (operation, report) in chain.iter().zip(&mut *reports) {
             self.recall(operation, report)?;
         }
-        let refusals = reports.iter().enumerate().filter_map(|(place, report)| match report.result {
+        let rejections = reports.iter().enumerate().filter_map(|(place, report)| match report.result {
             LedgerResult::Rejected { reason, leg } => Some((place, reason, leg, report.detail)),
             _ => None,
         });
-        let at_fault = refusals.min_by_key(|(.., detail)| *detail == Some(RefusalDetail::LinkedFailed));
+        let at_fault = rejections.min_by_key(|(.., detail)| *detail == Some(RefusalDetail::LinkedFailed));
         let Some((place, reason, leg, detail)) = at_fault else { return Ok(()) };
-        let problem = problems::refused(&self.app.state(), &chain[place].get(), reason, leg, detail);
+        let problem = problems::rejected(&self.app.state(), &chain[place].get(), reason, leg, detail);
         Err(Fault { place: (detail != Some(RefusalDetail::LinkedFailed)).then_some(place), problem })
     }
 

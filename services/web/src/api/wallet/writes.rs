@@ -303,10 +303,10 @@ impl<'a> Run<'a> {
         &self,
         checker: &Checker<'_>,
         name: AccountName,
-        refusal: Option<Problem>,
+        rejection: Option<Problem>,
     ) -> Result<WalletAccount, Problem> {
         let is_taken = |problem: &Problem| matches!(problem.code, Code::AccountExists | Code::ReservedName);
-        if let Some(problem) = refusal.as_ref().filter(|problem| !is_taken(problem)) {
+        if let Some(problem) = rejection.as_ref().filter(|problem| !is_taken(problem)) {
             return Err(problem.clone());
         }
         let state = self.app.state();
@@ -315,11 +315,11 @@ impl<'a> Run<'a> {
         }
         drop(state);
         let then = "the account was opened: ask for it later";
-        checker.require_events().map_err(|problem| match refusal {
+        checker.require_events().map_err(|problem| match rejection {
             Some(_) => problem,
             None => Problem::not_current(&self.app.progress, self.app.clock.now(), then),
         })?;
-        Err(refusal.unwrap_or_else(|| problems::of(RejectReason::AlreadyDefined).of("account")))
+        Err(rejection.unwrap_or_else(|| problems::of(RejectReason::AlreadyDefined).of("account")))
     }
 
     /// The current status of an earlier cross-cluster transfer, if its event has reached this node.

@@ -194,6 +194,7 @@ impl ExchangeState {
         self.rules.0.save(to);
         self.wallet.repaired.save(to);
         self.day_began.save(to);
+        self.last_restore.0.save(to);
     }
 
     /// Serializes the prefix that this format shares with older checkpoints, which use the short posting
@@ -323,6 +324,9 @@ impl ExchangeState {
         // to its own timestamp.
         let stand_in = if self.history.time == Nanos(0) { Nanos(u64::MAX) } else { self.history.time };
         self.day_began = if from.is_empty() { stand_in } else { from.read()? };
+        if !from.is_empty() {
+            self.last_restore.0 = from.read()?;
+        }
         ensure!(self.serves_customers || !needs_customers, "it does not have the past of all API keys");
         let is_unused =
             |session| self.sessions_with_orders.as_ref().is_some_and(|used| !used.contains(session));

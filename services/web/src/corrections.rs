@@ -231,7 +231,8 @@ impl ExchangeState {
         &self,
         instrument: InstrumentId,
         resolution: Resolution,
-        outer: Resolution, begin: Nanos,
+        outer: Resolution,
+        begin: Nanos,
     ) -> io::Result<Vec<Candle>> {
         let mut recent = self.market.candles().of(instrument, resolution).copied().peekable();
         let mut found = Vec::new();

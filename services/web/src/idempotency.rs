@@ -56,7 +56,8 @@ impl IdempotencyKey {
             let long = ClOrdId::encode(text.as_bytes()).ok().filter(ClOrdId::is_encoded);
             let is_attached = wire::strings::is_attached(text.as_bytes());
             let long = long.unwrap_or(printable);
-            let cl_ord_ids = [if is_attached { key } else { long }, long, printable, verbatim.unwrap_or(hashed)];
+            let cl_ord_ids =
+                [if is_attached { key } else { long }, long, printable, verbatim.unwrap_or(hashed)];
             Self { text: text.to_owned(), cl_ord_ids }
         })
     }

@@ -262,7 +262,8 @@ impl Order {
     /// An order that is about to be entered.
     pub(crate) fn requested(
         terms: Terms,
-        entered_as: ClOrdId, account: AccountId,
+        entered_as: ClOrdId,
+        account: AccountId,
         state: &ExchangeState,
     ) -> Self {
         Self::new(&OrderView { account, ..unplaced(terms, entered_as) }, entered_as, Nanos(0), state)

@@ -72,7 +72,8 @@ impl Cause {
     fn movement(
         self,
         account: AccountId,
-        currency: CurrencyId, instrument: InstrumentId,
+        currency: CurrencyId,
+        instrument: InstrumentId,
         amount: i128,
         balance: i128,
     ) -> Option<AccountMovement> {
@@ -264,7 +265,14 @@ impl Ledger {
             .map_or(trade_side.fee, |party| party.fee);
         if let Some(instrument) = orders.instrument(trade_side.instrument) {
             let cause = Cause { at, kind: MovementKind::Correction, trade: trade_side.trade };
-            self.book(cause, &instrument.terms, trade_side.account, trade_side.side, FillTerms { price, qty, fee }, -1);
+            self.book(
+                cause,
+                &instrument.terms,
+                trade_side.account,
+                trade_side.side,
+                FillTerms { price, qty, fee },
+                -1,
+            );
         }
     }
 

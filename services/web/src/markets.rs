@@ -27,7 +27,8 @@ impl Markets {
     /// Applies an event that `orders` has not applied yet. `owner` is the participant of its session.
     pub(crate) fn apply(
         &mut self,
-        event: &Event<'_>, data: &EventData<'_>,
+        event: &Event<'_>,
+        data: &EventData<'_>,
         owner: impl FnOnce() -> Option<ParticipantId>,
         orders: &OrderManager,
     ) {

@@ -160,24 +160,28 @@ struct Servers<'a> {
 impl<'a> Servers<'a> {
     fn new(started: &'a Started, shared: &'a Shared, keys: &ApiKeys) -> anyhow::Result<Self> {
         let configuration = &started.description;
-    let public = runtime()?;
-    let private =
-        (0..threads_for_changes(configuration)).map(|_| runtime()).collect::<Result<Vec<_>, _>>()?;
-    // Allow only one blocking thread for file I/O, so that one customer's reads cannot use every core.
-    let reads = Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
-    let reads = reads.context("cannot create the runtime for reads")?;
-    let payments = configuration.extensions.payments.as_ref().filter(|_| keys.trusted.is_some());
-    let payments = payments.map(api::funding::Payments::open).transpose()?;
-    let tls_identity = configuration.web.tls.as_ref().map(TlsIdentity::watch).transpose()?;
-    secrets::report_expiry(
-        &started.metrics,
-        configuration.web.tls.iter().map(|files| files.certificate.clone()),
-    );
-Ok(Self { started, shared, public, private, reads, payments, tls_identity })
+        let public = runtime()?;
+        let private =
+            (0..threads_for_changes(configuration)).map(|_| runtime()).collect::<Result<Vec<_>, _>>()?;
+        // Allow only one blocking thread for file I/O, so that one customer's reads cannot use every core.
+        let reads = Builder::new_current_thread().max_blocking_threads(1).enable_all().build();
+        let reads = reads.context("cannot create the runtime for reads")?;
+        let payments = configuration.extensions.payments.as_ref().filter(|_| keys.trusted.is_some());
+        let payments = payments.map(api::funding::Payments::open).transpose()?;
+        let tls_identity = configuration.web.tls.as_ref().map(TlsIdentity::watch).transpose()?;
+        secrets::report_expiry(
+            &started.metrics,
+            configuration.web.tls.iter().map(|files| files.certificate.clone()),
+        );
+        Ok(Self { started, shared, public, private, reads, payments, tls_identity })
     }
 
     /// Opens the gateway sessions of the API keys. Returns `None` if this node accepts no orders.
-    fn open_router(&self, keys: &ApiKeys, protocol: &tokio::sync::watch::Receiver<Option<Protocol>>) -> anyhow::Result<Option<OrderRouter>> {
+    fn open_router(
+        &self,
+        keys: &ApiKeys,
+        protocol: &tokio::sync::watch::Receiver<Option<Protocol>>,
+    ) -> anyhow::Result<Option<OrderRouter>> {
         if self.started.node.api.is_none() {
             return Ok(None);
         }
@@ -255,7 +259,13 @@ Ok(Self { started, shared, public, private, reads, payments, tls_identity })
     }
 
     /// Accepts connections on the first runtime, and spreads them over all of `runtimes`.
-    fn listen(&self, runtimes: &[Runtime], address: SocketAddr, router: Router, kind: Listener) -> anyhow::Result<()> {
+    fn listen(
+        &self,
+        runtimes: &[Runtime],
+        address: SocketAddr,
+        router: Router,
+        kind: Listener,
+    ) -> anyhow::Result<()> {
         let Started { description: configuration, node, .. } = self.started;
         let field = kind.field();
         let _inside = runtimes[0].enter();
@@ -268,7 +278,13 @@ Ok(Self { started, shared, public, private, reads, payments, tls_identity })
         let listener =
             listener.with_context(|| format!("cannot listen at {address} (the node's field `{field}`)"))?;
         let handles = runtimes.iter().map(|runtime| runtime.handle().clone()).collect();
-        tokio::spawn(serve_on(handles, listener, router, server_limits(configuration), self.tls_identity.clone()));
+        tokio::spawn(serve_on(
+            handles,
+            listener,
+            router,
+            server_limits(configuration),
+            self.tls_identity.clone(),
+        ));
         let scheme = if self.tls_identity.is_some() { "https" } else { "http" };
         tracing::info!("answering at {scheme}://{address} ({field})");
         Ok(())
@@ -429,27 +445,31 @@ pub(crate) struct EventHandler {
 }
 
 impl EventHandler {
-    fn new(started: &Started, shared: Shared, protocol: tokio::sync::watch::Sender<Option<Protocol>>) -> Self {
+    fn new(
+        started: &Started,
+        shared: Shared,
+        protocol: tokio::sync::watch::Sender<Option<Protocol>>,
+    ) -> Self {
         let Started { description: configuration, node, clock, .. } = started;
         let Shared { state, progress, pending, results, channels, latency, .. } = shared;
         let conflator = FeedConflator::new(&state, *clock);
         Self {
-        state,
-        pending,
-        results,
-        protocol,
-        channels,
-        latency,
-        clock: *clock,
-        progress,
-        conflator,
-        outcomes: OutcomeTracker::default(),
-        commands: CommandBuffer::default(),
-        gathered: EventList::default(),
-        rebuilder: Rebuilder::new(started, limits(configuration)),
-        has_history_due: false,
-        checkpoints: Checkpoints::of(started, VERSION),
-        files: configuration.data_of(node).join("history"),
+            state,
+            pending,
+            results,
+            protocol,
+            channels,
+            latency,
+            clock: *clock,
+            progress,
+            conflator,
+            outcomes: OutcomeTracker::default(),
+            commands: CommandBuffer::default(),
+            gathered: EventList::default(),
+            rebuilder: Rebuilder::new(started, limits(configuration)),
+            has_history_due: false,
+            checkpoints: Checkpoints::of(started, VERSION),
+            files: configuration.data_of(node).join("history"),
         }
     }
 

@@ -23,7 +23,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
+use transit::Token;
 use wire::attachment::Amount;
+use wire::command::AdoptedHistory;
 use wire::event::{EventData, EventHeader, Liquidity, OrderStatus, OrderView};
 use wire::keys::TokenHash;
 use wire::terms::{EngineLimit, Side, Terms};
@@ -66,6 +68,9 @@ pub struct ExchangeState {
     /// When the trading day began. Checkpoints from release 0.3 or earlier lack this, so the checkpoint's own
     /// time is used instead.
     pub(crate) day_began: Nanos,
+    /// Identifies the last restore or forced recovery, after which event numbers may have been used again. It
+    /// is the log's hash chain at that point, or zero if this node knows of none.
+    pub(crate) last_restore: Token,
     /// The history logs, which spill to disk.
     pub(crate) history: History,
     /// The order update logs cover only events after this one. It is 0 unless the node started from a
@@ -115,7 +120,7 @@ pub(crate) enum ExecutedRequest {
 }
 
 /// The placeholder in an order update that has no execution.
-const NO_EXECUTION: HistoricExecution = HistoricExecution {
+pub(crate) const NO_EXECUTION: HistoricExecution = HistoricExecution {
     trade: TradeId(0),
     at: Nanos(0),
     order: OrderId(0),
@@ -151,6 +156,7 @@ impl ExchangeState {
             directory: Directory::default(),
             executed: ExecutedRequests::default(),
             day_began: Nanos(0),
+            last_restore: Token(0),
             history: History::default(),
             updates_after: Outbound(0),
             calls: Calls::default(),
@@ -319,6 +325,9 @@ impl ExchangeState {
                 self.has_any_ids |=
                     { body.rules }.has_ledger_batches() && self.orders.instruments().next().is_none();
             }
+            EventData::EpochStarted(body) if body.adopted == AdoptedHistory::MayLack => {
+                self.last_restore = Token(header.cause_chain.0);
+            }
             EventData::DayEnded(_) => {
                 self.day_began = header.timestamp;
                 self.has_any_ids = self.has_rules_6();
@@ -334,12 +343,7 @@ impl ExchangeState {
     }
 
     /// Appends an order's new state, and its execution if there is one, to the owner's history.
-    fn record_order(
-        &mut self,
-        owner: Owner, header: &EventHeader,
-        data: &EventData<'_>,
-        outcome: &Outcome,
-    ) {
+    fn record_order(&mut self, owner: Owner, header: &EventHeader, data: &EventData<'_>, outcome: &Outcome) {
         let (order, trade) = match (data, outcome) {
             (EventData::TradeBusted(body), _) => {
                 (body.trade.order, Some((body.trade.trade, body.trade.side)))
@@ -393,7 +397,8 @@ impl ExchangeState {
 
     fn record_request(
         &mut self,
-        trader: SessionId, event: &Event<'_>,
+        trader: SessionId,
+        event: &Event<'_>,
         data: &EventData<'_>,
         outcome: &Outcome,
     ) {

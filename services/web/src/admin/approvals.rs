@@ -122,8 +122,11 @@ impl Approval {
 }
 
 pub(super) async fn list(State(admin): State<Arc<Admin>>, _: Operator) -> Response {
-    let mut approvals: Vec<_> =
-        admin.waiting(0..=u64::MAX).iter().map(|(instruction, signed)| Approval::of(&admin, instruction, signed)).collect();
+    let mut approvals: Vec<_> = admin
+        .waiting(0..=u64::MAX)
+        .iter()
+        .map(|(instruction, signed)| Approval::of(&admin, instruction, signed))
+        .collect();
     approvals.sort_by_key(|approval| approval.expire_time);
     json(&ApprovalList { approvals })
 }

@@ -28,7 +28,8 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
     let totals = ("totals", "`true` adds up all accounts, which delays this node while it does");
     let trades = [("symbol", "only those of this instrument"), LIMIT, ("before", "the id of a trade")];
     let mut forward = endpoint::<Outcome>(
-        "post", "/admin/v1/instructions",
+        "post",
+        "/admin/v1/instructions",
         post(approvals::forward),
         "sendInstruction",
         &[],
@@ -43,44 +44,51 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         endpoint::<reads::Overview>("get", reads::OVERVIEW, get(reads::overview), "getOverview", &[]),
         endpoint::<reads::Assets>("get", "/admin/v1/assets", get(reads::assets), "listAssets", &[totals]),
         endpoint::<reads::Instruments>(
-            "get", "/admin/v1/instruments",
+            "get",
+            "/admin/v1/instruments",
             get(reads::instruments),
             "listInstruments",
             &[],
         ),
         endpoint::<reads::Participants>(
-            "get", "/admin/v1/participants",
+            "get",
+            "/admin/v1/participants",
             get(reads::participants),
             "listParticipants",
             &[search, LIMIT, BEFORE],
         ),
         endpoint::<reads::ParticipantDetails>(
-            "get", "/admin/v1/participants/{id}",
+            "get",
+            "/admin/v1/participants/{id}",
             get(reads::participant),
             "getParticipant",
             &[],
         ),
         endpoint::<crate::api::orders::Orders>(
-            "get", "/admin/v1/participants/{id}/orders",
+            "get",
+            "/admin/v1/participants/{id}/orders",
             get(reads::orders),
             "listOrdersOfParticipant",
             &[("status", "`open`, which is the default, `closed` or `all`"), LIMIT, BEFORE],
         ),
         endpoint::<crate::api::account::Movements>(
-            "get", "/admin/v1/participants/{id}/movements",
+            "get",
+            "/admin/v1/participants/{id}/movements",
             get(reads::movements),
             "listMovementsOfParticipant",
             &[LIMIT, BEFORE],
         ),
         endpoint::<reads::Trades>("get", "/admin/v1/trades", get(reads::trades), "listTrades", &trades),
         endpoint::<reads::Audit>(
-            "get", "/admin/v1/audit",
+            "get",
+            "/admin/v1/audit",
             get(reads::audit),
             "listAuditTrail",
             &[LIMIT, BEFORE],
         ),
         endpoint::<approvals::ApprovalList>(
-            "get", "/admin/v1/approvals",
+            "get",
+            "/admin/v1/approvals",
             get(approvals::list),
             "listApprovals",
             &[],
@@ -90,7 +98,8 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         forward,
         endpoint::<debts::Debts>("get", "/admin/v1/debts", get(debts::list), "listDebts", &[]),
         endpoint::<customer_terms::CustomerDefaults>(
-            "get", "/admin/v1/customers/terms",
+            "get",
+            "/admin/v1/customers/terms",
             get(customer_terms::defaults),
             "getCustomerDefaults",
             &[],
@@ -136,7 +145,8 @@ fn body(schema: &Value) -> Value {
 
 /// Describes an endpoint whose response body is a `T`.
 fn endpoint<T: ToSchema>(
-    method: &'static str, path: &'static str,
+    method: &'static str,
+    path: &'static str,
     handler: MethodRouter<Arc<Admin>>,
     name: &str,
     query: &[(&str, &str)],
@@ -165,7 +175,8 @@ fn endpoint<T: ToSchema>(
 fn action<A: Action>() -> Endpoint {
     let name = A::name();
     let mut endpoint = endpoint::<Outcome>(
-        "post", A::PATH,
+        "post",
+        A::PATH,
         post(perform::<A>),
         &(name[..1].to_lowercase() + &name[1..]),
         &[],

@@ -241,7 +241,7 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
     let (app, view, now) = (&admin.app, admin.control.view(), admin.app.clock.now());
     let approvals = admin.waiting(0..=u64::MAX).len();
     let state = app.state();
-let super::TrustedSession { session, token } = admin.own_session;
+    let super::TrustedSession { session, token } = admin.own_session;
     let mut alerts = Vec::new();
     alerts.extend(
         (!app.progress.is_current(now))

@@ -150,7 +150,8 @@ impl Admin {
     pub(super) async fn execute(
         &self,
         operator: &Operator,
-        command: AdminCommand, act: OperatorAction,
+        command: AdminCommand,
+        act: OperatorAction,
     ) -> Result<Outcome, Problem> {
         if let Some(needed) = exchange_schema::rules_of(&command)
             .ok()
@@ -217,8 +218,8 @@ impl Admin {
         match signed.proposal().filter(|_| has_proposals) {
             _ if !self.waiting(id..=id).is_empty() => {}
             Some(proposal) => {
-                let unsigned =
-                    SignedInstruction::new(&proposal).map_err(|_| instruction_rejected(&InstructionRefusal::TooLong))?;
+                let unsigned = SignedInstruction::new(&proposal)
+                    .map_err(|_| instruction_rejected(&InstructionRefusal::TooLong))?;
                 self.deliver(&proposal, unsigned).await?;
             }
             None => self.approvals.add(self.app.clock.now(), instruction, signed)?,

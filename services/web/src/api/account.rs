@@ -2,6 +2,7 @@
 
 use super::fields::{Fields, Time};
 use super::guard::Trader;
+use super::list_cursor::List;
 use super::problem::Problem;
 use super::reads::charge_search;
 use super::{Cursor, Format, PageSize, csv, history_unavailable, includes_all, instrument_if_given, json};
@@ -13,6 +14,7 @@ use crate::json::{Fill, Movement, MovementType, amount};
 use crate::state::ExchangeState;
 use crate::wallet::Statement;
 use axum::extract::{RawQuery, State};
+use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::Serialize;
 use std::io;
@@ -100,6 +102,7 @@ pub(crate) struct Movements {
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
@@ -109,8 +112,12 @@ pub(crate) struct Movements {
 pub(super) async fn executions(
     State(app): State<Arc<App>>,
     trader: Trader,
+    headers: HeaderMap,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
+    List::Executions(Owner::Key(trader.session))
+        .check_cursor(&app, trader, &headers, query.as_deref())
+        .await?;
     executions_of(&app, trader, Owner::Key(trader.session), query.as_deref())
 }
 
@@ -189,6 +196,7 @@ pub(super) fn executions_of(
         (status = 200, description = "the newest first; with `after` the oldest", content((Movements = "application/json"), (String = "text/csv"))),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
@@ -198,9 +206,11 @@ pub(super) fn executions_of(
 pub(super) async fn movements(
     State(app): State<Arc<App>>,
     trader: Trader,
+    headers: HeaderMap,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let owner = app.state().ledger.participant_of(trader.session).unwrap_or_default();
+    List::Movements(owner).check_cursor(&app, trader, &headers, query.as_deref()).await?;
     movements_of(&app, Some(trader), owner, query.as_deref())
 }
 
@@ -229,12 +239,7 @@ pub(crate) fn movements_of(
     let has_all = includes_all(&mut fields)? || trader.is_none();
     fields.finish()?;
     let state = app.state();
-    let has_numbered = state
-        .ledger
-        .trading_accounts(owner)
-        .next()
-        .is_some_and(|first| state.ledger.owner_of(first).is_some());
-    let (page, searched) = if has_all || !has_numbered {
+    let (page, searched) = if lists_statement(&state, owner, has_all) {
         let statement = Statement::of(&state.history, owner, true);
         drop(state);
         (statement.movements(cursor, &period, limit, kind), statement.records_read())
@@ -250,6 +255,13 @@ pub(crate) fn movements_of(
         Format::Json => json(&Movements { movements, next: next.map(|next| next.to_string()) }),
         Format::Csv => csv::response("movements", &COLUMNS, &movements, next.map(|next| next.to_string())),
     })
+}
+
+/// Whether a participant's movements are read from its statement, and not from the log of its configured
+/// (numbered) accounts. The two have different cursors.
+pub(super) fn lists_statement(state: &ExchangeState, owner: ParticipantId, has_all: bool) -> bool {
+    let first = state.ledger.trading_accounts(owner).next();
+    has_all || first.is_none_or(|first| state.ledger.owner_of(first).is_none())
 }
 
 /// A page of movements in the configured (numbered) accounts only. A movement's id is its record index plus

@@ -211,7 +211,9 @@ impl Fields {
             return match millis {
                 0 => Ok(Some(Nanos(0))),
                 _ if MILLIS.contains(&millis) => Ok(Some(Nanos(millis.saturating_mul(Nanos::MILLI.0)))),
-                _ if millis < MILLIS.start => Err(rejected("must be in milliseconds, and looks like seconds")),
+                _ if millis < MILLIS.start => {
+                    Err(rejected("must be in milliseconds, and looks like seconds"))
+                }
                 _ => Err(rejected("must be in milliseconds, and looks like microseconds or nanoseconds")),
             };
         }

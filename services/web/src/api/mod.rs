@@ -16,6 +16,7 @@ pub(crate) mod funding;
 pub(crate) mod guard;
 mod json_tree;
 pub(crate) mod keys;
+mod list_cursor;
 mod market;
 mod order_list;
 pub(crate) mod orders;

@@ -16,7 +16,7 @@ use wire::{InstrumentId, Nanos};
 
 /// Added to a record index to form a cursor into the finished orders. It exceeds every order id, which is
 /// what cursors into the open orders are.
-const FINISHED: u64 = 1 << 62;
+pub(super) const FINISHED: u64 = 1 << 62;
 
 /// Which orders are listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]

@@ -6,6 +6,7 @@
 use super::entry;
 use super::fields::{Fields, Time};
 use super::guard::Trader;
+use super::list_cursor::List;
 use super::order_list::{FILTERS, OrderFilter, OrderQuery};
 use super::preview::Preview;
 use super::problem::{Code, Problem};
@@ -295,6 +296,7 @@ pub(super) async fn show_by_client_order_id(
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
@@ -304,8 +306,10 @@ pub(super) async fn show_by_client_order_id(
 pub(super) async fn list(
     State(app): State<Arc<App>>,
     trader: Trader,
+    headers: HeaderMap,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
+    List::Orders(Owner::Key(trader.session)).check_cursor(&app, trader, &headers, query.as_deref()).await?;
     list_of(&app, Some(trader), Owner::Key(trader.session), query.as_deref())
 }
 

@@ -5,6 +5,7 @@ use super::Format;
 use super::account::Executions;
 use super::fields::{Fields, Time, whole};
 use super::guard::Trader;
+use super::list_cursor::List;
 use super::order_list::OrderFilter;
 use super::orders::{CancelledAll, Orders};
 use super::problem::{Code, Problem};
@@ -13,12 +14,13 @@ use crate::app::App;
 use crate::router::CancelScope;
 use axum::body::Bytes;
 use axum::extract::{Path, RawQuery, State};
+use axum::http::HeaderMap;
 use axum::response::Response;
 use serde::Serialize;
 use std::sync::Arc;
 use utoipa::ToSchema;
-use wire::{InstrumentId, OrderId, Symbol};
 use wire::terms::Trading;
+use wire::{InstrumentId, OrderId, Symbol};
 
 /// A participant's own kill switch.
 #[derive(Serialize, ToSchema)]
@@ -43,6 +45,7 @@ pub(crate) struct KillSwitch {
     ),
     responses(
         (status = 200, description = "the newest first; with `after` the oldest", content((Orders = "application/json"), (String = "text/csv"))),
+        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
@@ -56,9 +59,11 @@ pub(crate) struct KillSwitch {
 pub(super) async fn list(
     State(app): State<Arc<App>>,
     trader: Trader,
+    headers: HeaderMap,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let owner = app.state().whole_owner(trader.session);
+    List::Orders(owner).check_cursor(&app, trader, &headers, query.as_deref()).await?;
     super::orders::list_of(&app, Some(trader), owner, query.as_deref())
 }
 
@@ -80,6 +85,7 @@ pub(super) async fn list(
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 401, description = "without a valid key", body = Problem, content_type = "application/problem+json"),
         (status = 404, description = "no such symbol", body = Problem, content_type = "application/problem+json"),
+        (status = 409, description = "the cursor was lost in a restore", body = Problem, content_type = "application/problem+json"),
         (status = 422, description = "the times are invalid", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
@@ -89,9 +95,11 @@ pub(super) async fn list(
 pub(super) async fn executions(
     State(app): State<Arc<App>>,
     trader: Trader,
+    headers: HeaderMap,
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let owner = app.state().whole_owner(trader.session);
+    List::Executions(owner).check_cursor(&app, trader, &headers, query.as_deref()).await?;
     super::account::executions_of(&app, trader, owner, query.as_deref())
 }
 
@@ -191,6 +199,7 @@ async fn send(
     trading::require_rules_6(app, "participant")?;
     let scope = CancelScope::Participant { only, trading };
     let cancelled =
-        trading::mass_cancel(app, trader, app.cl_ord_ids.next(), scope, InstrumentId(0), Symbol::default()).await?;
+        trading::mass_cancel(app, trader, app.cl_ord_ids.next(), scope, InstrumentId(0), Symbol::default())
+            .await?;
     Ok(super::json(&CancelledAll { cancelled }))
 }

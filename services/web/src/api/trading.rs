@@ -409,7 +409,8 @@ pub(super) async fn mass_cancel(
     trader: Trader,
     cl_ord_id: ClOrdId,
     scope: CancelScope,
-    instrument: InstrumentId, symbol: Symbol,
+    instrument: InstrumentId,
+    symbol: Symbol,
 ) -> Result<u32, Problem> {
     let kind = RequestKind::CancelAll(scope);
     let request = ExchangeRequest {
@@ -564,7 +565,8 @@ fn read_own_key(fields: &mut Fields) -> Result<Option<IdempotencyKey>, Problem> 
 
 async fn send_request(
     app: &App,
-    trader: Trader, owner: SessionId,
+    trader: Trader,
+    owner: SessionId,
     mut request: ExchangeRequest,
 ) -> Result<RequestOutcome, Problem> {
     let Some(router) = &app.router else {

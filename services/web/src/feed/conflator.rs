@@ -131,6 +131,7 @@ impl FeedConflator {
 
     /// Publishes all pending changes. A book with a partly applied command is deferred to the next round.
     pub(crate) fn publish(&mut self, now: Nanos, state: &ExchangeState, channels: &Channels) {
+        channels.set_history(state.last_restore);
         self.next = now.saturating_add(MIN_INTERVAL);
         let seq = state.place.outbound.0;
         let changed = std::mem::take(&mut self.books).into_iter();

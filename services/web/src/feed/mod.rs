@@ -30,9 +30,11 @@ use channel::{Channel, SnapshotFn};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use tokio::sync::Notify;
 use tokio::sync::watch::{Receiver, Sender};
+use transit::Token;
 use update_budget::UpdateBudget;
 use wire::{InstrumentId, ParticipantId};
 
@@ -71,6 +73,8 @@ pub(crate) struct Channels {
     budget: Mutex<UpdateBudget>,
     /// Whether the channels with exchange data are up to date. The cluster status channels always are.
     current: Sender<bool>,
+    /// See [`Self::history_of`].
+    history: AtomicU64,
 }
 
 impl std::fmt::Debug for Channels {
@@ -102,6 +106,18 @@ impl Channels {
         let channel = self.channel(topic);
         channel.restart(seq, snapshot);
         self.notify(&channel);
+    }
+
+    /// Records the log's last restore. Call this before publishing any event that follows the restore.
+    fn set_history(&self, last_restore: Token) {
+        self.history.store(last_restore.0, Ordering::Release);
+    }
+
+    /// The `history` that the positions of a public channel belong to, or `None` if the log was never
+    /// restored. It does not change in a failover, which reuses no event number.
+    fn history_of(&self, topic: Topic) -> Option<Token> {
+        let history = self.history.load(Ordering::Acquire);
+        (history != 0 && topic.is_of_exchange()).then_some(Token(history))
     }
 
     /// Whether the channels with exchange data are up to date.

@@ -28,7 +28,8 @@ pub(super) struct PostingUpdate {
 /// The log cannot be read.
 pub(super) fn next_update(
     app: &App,
-    owner: ParticipantId, has_all: bool,
+    owner: ParticipantId,
+    has_all: bool,
     seen: Option<u64>,
 ) -> io::Result<PostingUpdate> {
     let (statement, last, history) = {

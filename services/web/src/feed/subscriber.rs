@@ -48,12 +48,32 @@ struct Subscription {
     topic: Topic,
     channel: Arc<Channel>,
     seen: Option<u64>,
+    /// The history that `seen` belongs to. Only public channels use this field.
+    history: Option<Token>,
     /// Takes the place of `seen` in the channel `orders`.
     orders: Option<OrderCursor>,
     /// The API key that authorized the subscription, if the channel is private.
     trader: Option<Trader>,
     /// Whether a `postings` subscription has `include=all`, and so covers all balance changes.
     has_all: bool,
+}
+
+impl Subscription {
+    /// Returns the messages of a public channel that the client lacks, and advances its position.
+    ///
+    /// A restored cluster uses event numbers again, and cannot know how many were lost. So after a restore,
+    /// messages name their history, and a position that comes without that name gets a snapshot.
+    fn next_public_messages(&mut self, channels: &Channels) -> Vec<Utf8Bytes> {
+        let history = channels.history_of(self.topic);
+        let new = self.channel.updates_since(self.seen.filter(|_| self.history == history));
+        (self.seen, self.history) = (new.seen, history);
+        let Some(history) = history.map(String::from) else { return new.texts };
+        let with_history = |text: &Utf8Bytes| {
+            let fields = text.strip_suffix('}').expect("a message is a JSON object");
+            Utf8Bytes::from(format!("{fields},\"history\":\"{history}\"}}"))
+        };
+        new.texts.iter().map(with_history).collect()
+    }
 }
 
 /// A request of a client.
@@ -173,9 +193,7 @@ impl Subscriber {
                 self.send_postings(app, at, owner).await?;
                 continue;
             }
-            let new = subscription.channel.updates_since(subscription.seen);
-            subscription.seen = new.seen;
-            for text in new.texts {
+            for text in subscription.next_public_messages(&app.channels) {
                 self.outlet.send(Message::Text(text)).await?;
             }
         }
@@ -279,19 +297,22 @@ impl Subscriber {
     }
 
     fn change_subscriptions(&mut self, request: ClientRequest, channels: &Channels) -> Result<(), Problem> {
-        let (topic, seen, trader, has_all) = match request {
+        let (topic, seen, history, trader, has_all) = match request {
             ClientRequest::Unsubscribe(topic) => {
                 let left = self.subscriptions.extract_if(.., |subscription| subscription.topic == topic);
                 left.for_each(|subscription| subscription.channel.unsubscribe(&self.wakeup));
                 return Ok(());
             }
-            ClientRequest::Subscribe { topic, seen, trader, has_all, .. } => (topic, seen, trader, has_all),
+            ClientRequest::Subscribe { topic, seen, history, trader, has_all } => {
+                (topic, seen, history, trader, has_all)
+            }
             ClientRequest::NotCurrent => return Ok(()),
         };
         let orders =
             if let Topic::Orders(owner) = topic { Some(OrderCursor::new(owner, seen)) } else { None };
         if let Some(known) = self.subscriptions.iter_mut().find(|subscription| subscription.topic == topic) {
-            (known.seen, known.orders, known.trader, known.has_all) = (seen, orders, trader, has_all);
+            (known.seen, known.history) = (seen, history);
+            (known.orders, known.trader, known.has_all) = (orders, trader, has_all);
             return Ok(());
         }
         if self.subscriptions.len() == MAX_SUBSCRIPTIONS {
@@ -299,7 +320,7 @@ impl Subscriber {
         }
         let channel = channels.channel(topic);
         channel.subscribe(&self.wakeup);
-        self.subscriptions.push(Subscription { topic, channel, seen, orders, trader, has_all });
+        self.subscriptions.push(Subscription { topic, channel, seen, history, orders, trader, has_all });
         Ok(())
     }
 }
@@ -348,7 +369,7 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
     // Accept and discard `request`, which is echoed only in rejections.
     fields.text("request")?;
     let seen = fields.number("after", 0..=u64::MAX)?;
-    let (mut trader, mut history, mut has_all) = (None, None, false);
+    let (mut trader, mut has_all) = (None, false);
     let topic = match channel {
         "cluster" => Topic::Cluster,
         "happenings" => Topic::ClusterEvents,
@@ -357,7 +378,6 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
         "orders" | "postings" => {
             let token = Fields::required("token", fields.text("token")?)?;
             let session = trader.insert(Trader::of(app, &token, Scopes::READ)?).session;
-            history = read_history(&mut fields)?;
             if channel == "postings" {
                 has_all = includes_all(&mut fields)?;
                 Topic::Postings(app.state().ledger.participant_of(session).unwrap_or_default())
@@ -381,10 +401,88 @@ fn parse_request(app: &App, text: &str) -> Result<ClientRequest, Problem> {
             }
         }
     };
+    let history = if topic.is_of_exchange() { read_history(&mut fields)? } else { None };
     fields.finish()?;
     Ok(if listens.is_some() {
         ClientRequest::Subscribe { topic, seen, history, trader, has_all }
     } else {
         ClientRequest::Unsubscribe(topic)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::ExchangeState;
+    use serde_json::{Value, json};
+    use wire::command::AdoptedHistory;
+    use wire::event::{EpochStarted, EventMetadata, PublishingEngine, set_publisher, write};
+    use wire::{
+        Chain, Epoch, Event, MAX_FRAME_LEN, Nanos, NodeId, Outbound, Position, ReportSeq, Seq, SessionId,
+    };
+
+    /// The channels of a node that starts from a checkpoint taken after these epochs. The nth epoch starts at
+    /// the hash chain n.
+    fn channels_after(epochs: &[AdoptedHistory]) -> Channels {
+        let mut state = ExchangeState::new(&market::Limits::default());
+        let mut restarted = state.clone();
+        for (nth, &adopted) in (1_u64..).zip(epochs) {
+            let metadata = EventMetadata {
+                outbound: Outbound(nth),
+                cause: Position { epoch: Epoch(1), seq: Seq(nth), chain: Chain(nth) },
+                timestamp: Nanos(nth),
+                session: SessionId(0),
+                report: ReportSeq(0),
+            };
+            let body = EpochStarted { sequencer: NodeId(1), adopted, reserved: [0; 5] };
+            let mut buffer = [0; MAX_FRAME_LEN];
+            let length = write(&mut buffer, metadata, &body);
+            set_publisher(&mut buffer[..length], PublishingEngine::default());
+            state.apply(&Event::read(&buffer[..length]).unwrap()).unwrap();
+        }
+        let mut checkpoint = Vec::new();
+        state.save(&mut checkpoint);
+        restarted.restore(&mut persist::Reader::new(&checkpoint)).unwrap();
+        let channels = Channels::default();
+        channels.set_history(restarted.last_restore);
+        publish(&channels, 20);
+        channels
+    }
+
+    fn publish(channels: &Channels, seq: u64) {
+        let text = move || json!({ "seq": seq }).to_string();
+        channels.channel(Topic::Phases).publish(seq, &text(), Arc::new(text));
+    }
+
+    fn resume_after_10(channels: &Channels, history: Option<Token>) -> Subscription {
+        let (topic, channel) = (Topic::Phases, channels.channel(Topic::Phases));
+        Subscription { topic, channel, seen: Some(10), history, orders: None, trader: None, has_all: false }
+    }
+
+    fn receive(channels: &Channels, subscription: &mut Subscription) -> Vec<Value> {
+        let texts = subscription.next_public_messages(channels);
+        texts.iter().map(|text| serde_json::from_str(text.as_str()).unwrap()).collect()
+    }
+
+    #[test]
+    fn a_public_channel_resumes_across_a_failover_but_not_across_a_restore() {
+        use AdoptedHistory::{MayLack, Whole};
+        let channels = channels_after(&[Whole, Whole]);
+        let resumed = receive(&channels, &mut resume_after_10(&channels, None));
+        assert_eq!(resumed, [json!({ "after": 10, "seq": 20 })]);
+
+        let (channels, history) = (channels_after(&[Whole, MayLack, MayLack, Whole]), Token(3));
+        let resumed = receive(&channels, &mut resume_after_10(&channels, Some(history)));
+        assert_eq!(resumed, [json!({ "after": 10, "seq": 20, "history": history })]);
+
+        let mut stale = [None, Some(Token(2))].map(|earlier| resume_after_10(&channels, earlier));
+        for subscription in &mut stale {
+            assert_eq!(receive(&channels, subscription), [json!({ "seq": 20, "history": history })]);
+        }
+        publish(&channels, 30);
+        assert_eq!(
+            receive(&channels, &mut stale[0]),
+            [json!({ "after": 20, "seq": 30, "history": history })]
+        );
+    }
 }

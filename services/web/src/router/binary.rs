@@ -125,7 +125,8 @@ impl OrderReports {
 /// log's events if the gateway dies.
 pub(super) async fn request(
     client: &Client,
-    owner: SessionId, pending: &PendingRequests,
+    owner: SessionId,
+    pending: &PendingRequests,
     request: &ExchangeRequest,
 ) -> Result<RequestOutcome, RequestError> {
     let mut waiting = pending.register(owner, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
@@ -230,7 +231,8 @@ fn message(
 pub(crate) async fn request_operations(
     client: &Client,
     key: Option<SessionId>,
-    operations: &[OwnedOperation], in_order: bool,
+    operations: &[OwnedOperation],
+    in_order: bool,
     code_of: impl Fn(CurrencyId) -> Option<CurrencyCode>,
 ) -> Vec<Result<LedgerOutcome, RequestError>> {
     let for_key =

@@ -163,7 +163,8 @@ impl OrderRouter {
     /// The request was not sent, or its outcome is unknown.
     pub(crate) async fn request(
         &self,
-        session: SessionId, owner: SessionId,
+        session: SessionId,
+        owner: SessionId,
         request: ExchangeRequest,
     ) -> Result<RequestOutcome, RequestError> {
         let session_handle = match self.route(session, owner != session || session.is_key()).await? {
@@ -194,7 +195,8 @@ impl OrderRouter {
     /// most once.
     pub(crate) async fn request_ledger_in_order(
         &self,
-        session: SessionId, handle: &FixHandle,
+        session: SessionId,
+        handle: &FixHandle,
         requests: &[(ClOrdId, LedgerRequest)],
     ) -> Vec<Result<LedgerOutcome, RequestError>> {
         let mut outcomes = vec![Err(RequestError::Unreachable); requests.len()];

@@ -373,7 +373,8 @@ impl Accounts {
     /// Updates a balance after an order has reserved or released funds, which creates no posting.
     pub(super) fn set_funds(
         &mut self,
-        account: AccountId, currency: CurrencyId,
+        account: AccountId,
+        currency: CurrencyId,
         available: Money,
         withheld: Money,
     ) {

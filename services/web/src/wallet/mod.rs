@@ -45,7 +45,7 @@ pub(crate) use details::{Details, DetailsLog};
 pub(crate) use postings::{AccountPast, Positioned, Posting, PostingKind};
 pub(crate) use retention::{remove_postings, transit_postings_after};
 pub(crate) use sent_money::OpenTransfer;
-pub(crate) use statement::{Cursor, Entries, FurtherEntry, Statement};
+pub(crate) use statement::{Cursor, Entries, FurtherEntry, IDS_PER_POSITION, Statement};
 pub(crate) use transfers::{IdKind, TransferIndex};
 pub(crate) use upgrade::ShortPosting;
 

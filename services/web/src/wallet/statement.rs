@@ -13,7 +13,7 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// A movement's id is its log position times this factor, plus its index within the position. A position
 /// covers at most one batch, with 256 postings.
-const IDS_PER_POSITION: u64 = 1_000;
+pub(crate) const IDS_PER_POSITION: u64 = 1_000;
 
 /// An account change that is not a posting: a movement of shares, or a deposit, withdrawal or trade of a
 /// configured (numbered) account.

@@ -30,7 +30,8 @@ impl Wallet {
     pub(crate) fn apply_order(
         &mut self,
         event: &Event<'_>,
-        ledger: &Ledger, orders: &OrderManager,
+        ledger: &Ledger,
+        orders: &OrderManager,
         history: &mut History,
     ) -> Option<()> {
         let header = event.header();

@@ -112,7 +112,12 @@ impl Wallet {
         let Posting { held, code, reference, .. } = first;
         for (owner, posting) in postings {
             let number = history.end(LogKey::Postings(*owner));
-            self.append(history, *owner, number, Posting { event, requester, held, code, reference, ..*posting });
+            self.append(
+                history,
+                *owner,
+                number,
+                Posting { event, requester, held, code, reference, ..*posting },
+            );
         }
     }
 }

@@ -60,7 +60,8 @@ pub(super) fn parse(text: &str, configuration: &Configuration) -> anyhow::Result
         entries.len()
     );
     let receiver = |(name, entry): (String, Entry)| {
-        let has_safe_characters = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
+        let has_safe_characters =
+            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'));
         ensure!(
             has_safe_characters && (1..=MAX_NAME_LEN).contains(&name.len()),
             "webhook {name:?}: a name has 1 to {MAX_NAME_LEN} letters, digits, hyphens and underscores"

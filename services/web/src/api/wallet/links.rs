@@ -266,13 +266,15 @@ fn operation_of(bytes: &[u8]) -> Result<OwnedOperation, Outcome> {
 async fn result_of(
     app: &App,
     trader: Trader,
-    step: &Instruction, operation: &OwnedOperation,
+    step: &Instruction,
+    operation: &OwnedOperation,
     report: &LedgerReport,
     late: &mut Option<Problem>,
 ) -> Result<StepResult, Problem> {
     let position =
         report.history.map(|history| Position { history: Token(history.chain), seq: report.event.0 });
-    let rejection = if let LedgerResult::Rejected { reason, .. } = report.result { Some(reason) } else { None };
+    let rejection =
+        if let LedgerResult::Rejected { reason, .. } = report.result { Some(reason) } else { None };
     let outcome = step.outcome(rejection.map(|reason| (reason, report.detail)));
     if let (None, Some(reason)) = (&outcome, rejection) {
         if late.is_none() {

@@ -120,7 +120,11 @@ pub(super) fn find_with_position(
         let Some((number, end)) = is_held.then(|| end.find(&log)).transpose()?.flatten() else {
             return Ok(Some(known));
         };
-        Ok(Some(KnownTransfer { end: Some(end), credit: KnownTransfer::at(&log, number, end)?.credit, ..known }))
+        Ok(Some(KnownTransfer {
+            end: Some(end),
+            credit: KnownTransfer::at(&log, number, end)?.credit,
+            ..known
+        }))
     };
     find().map(|known| (known, position)).map_err(|error| history_unavailable(&error))
 }

@@ -5,7 +5,8 @@ use super::answers::{
 };
 use super::lookup::find_with_position;
 use super::position::{
-    Freshness, catch_up, check_not_lost, history_of, read_history, with_position, wait_for_position, wait_for_time,
+    Freshness, catch_up, check_not_lost, history_of, read_history, wait_for_position, wait_for_time,
+    with_position,
 };
 use super::{find_own_account, owner_of, problems, requests};
 use crate::api::fields::{Fields, Time};

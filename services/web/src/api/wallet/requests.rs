@@ -306,7 +306,8 @@ pub(super) fn amount(text: &str, currency: Currency, is_signed: bool) -> Result<
 fn money(name: &'static str, text: &str, currency: Currency, is_signed: bool) -> Result<Money, Problem> {
     let Currency { code, decimals, .. } = currency;
     let digits = if is_signed { text.strip_prefix('-').unwrap_or(text) } else { text };
-    let is_decimal = digits.split('.').all(|part| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit()));
+    let is_decimal =
+        digits.split('.').all(|part| !part.is_empty() && part.bytes().all(|b| b.is_ascii_digit()));
     let parsed =
         if is_decimal { fix::amount::parse(text.as_bytes(), decimals) } else { Err(DecimalError::Junk) };
     parsed.map(Money).map_err(|error| match error {

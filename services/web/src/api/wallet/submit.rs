@@ -69,7 +69,8 @@ pub(super) async fn submit(
 /// Sends operations as individual FIX messages, for rules versions 3 to 5, which have no batches.
 async fn submit_as_messages(
     app: &App,
-    router: &OrderRouter, handle: &FixHandle,
+    router: &OrderRouter,
+    handle: &FixHandle,
     trader: Trader,
     operations: &[OwnedOperation],
 ) -> Vec<Result<LedgerReport, Problem>> {

@@ -1,0 +1,158 @@
+//! Detects that a restore has undone a list cursor that comes without a bookmark.
+//!
+//! An `after` beyond the end of its list would get empty pages until the list has grown past it, and the
+//! client would miss those records. Such a cursor may also come from a web node that is ahead of this one, so
+//! a probe through the log first rules out lag. Only requests with an API key can send a probe.
+//!
+//! `before` is not checked. Released clients pass an arbitrary large value to start at the newest record, and
+//! a `before` beyond the end skips nothing.
+
+use super::bookmark::Bookmark;
+use super::fields::Fields;
+use super::guard::Trader;
+use super::order_list::FINISHED;
+use super::problem::{Code, Problem};
+use super::wallet::position::catch_up;
+use super::{Cursor, account, includes_all};
+use crate::app::App;
+use crate::history::{AccountMovement, FinishedOrder, HistoricExecution, LogKey, LogView, Owner, Record};
+use crate::state::ExchangeState;
+use crate::wallet::IDS_PER_POSITION;
+use axum::http::{HeaderMap, StatusCode};
+use wire::ParticipantId;
+
+/// A list that a client can read forwards.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum List {
+    Orders(Owner),
+    Executions(Owner),
+    Movements(ParticipantId),
+}
+
+impl List {
+    /// Fails with `historyLost` if the query's `after` is beyond the end of this list.
+    pub(super) async fn check_cursor(
+        self,
+        app: &App,
+        trader: Trader,
+        headers: &HeaderMap,
+        query: Option<&str>,
+    ) -> Result<(), Problem> {
+        let mut fields = Fields::of_query(query)?;
+        let Cursor::After(after @ 1..) = Cursor::read(&mut fields)? else { return Ok(()) };
+        let has_all = matches!(self, Self::Movements(_)) && includes_all(&mut fields)?;
+        // A bookmark is exact, and has been checked already. Probes need rules version 6.
+        if Bookmark::of_request(headers)?.is_some() || !app.state().has_rules_6() {
+            return Ok(());
+        }
+        let end = || self.end(&app.state(), has_all);
+        check_reached(after, end, catch_up(app, trader)).await
+    }
+
+    fn end(self, state: &ExchangeState, has_all: bool) -> End {
+        let history = &state.history;
+        match self {
+            Self::Orders(owner) => {
+                End::of_records(&history.log::<FinishedOrder>(LogKey::Orders(owner)), FINISHED)
+            }
+            Self::Executions(owner) => End::LastTradeOf(Box::new(history.log(LogKey::Executions(owner)))),
+            Self::Movements(owner) if account::lists_statement(state, owner, has_all) => {
+                End::At((state.place.outbound.0 + 1) * IDS_PER_POSITION - 1)
+            }
+            Self::Movements(owner) => {
+                End::of_records(&history.log::<AccountMovement>(LogKey::Movements(owner)), 0)
+            }
+        }
+    }
+}
+
+/// The highest cursor that a list can have issued so far.
+enum End {
+    At(u64),
+    /// The last record may be on disk, so it is read only after the state lock has been released.
+    LastTradeOf(Box<LogView<HistoricExecution>>),
+    Unknown,
+}
+
+impl End {
+    /// The end of a list whose cursors are record numbers plus `offset`.
+    fn of_records<R: Record>(log: &LogView<R>, offset: u64) -> Self {
+        if log.has_provisional_numbers() { Self::Unknown } else { Self::At(offset + log.end()) }
+    }
+
+    /// Whether `cursor` is certainly beyond this end.
+    fn is_before(&self, cursor: u64) -> bool {
+        match self {
+            Self::At(end) => cursor > *end,
+            Self::LastTradeOf(log) if log.end() == 0 => cursor > 0,
+            // An unreadable record proves no loss. If the page needs that record, its own read will fail.
+            Self::LastTradeOf(log) => {
+                let last = log.get(log.end() - 1).ok().flatten();
+                last.is_some_and(|last| cursor > { last.trade }.0)
+            }
+            Self::Unknown => false,
+        }
+    }
+}
+
+/// Fails if `after` is still beyond the list's end after `barrier`, which is awaited only when necessary.
+async fn check_reached(
+    after: u64,
+    end: impl Fn() -> End,
+    barrier: impl Future<Output = Result<(), Problem>>,
+) -> Result<(), Problem> {
+    if !end().is_before(after) {
+        return Ok(());
+    }
+    barrier.await?;
+    if !end().is_before(after) {
+        return Ok(());
+    }
+    let detail = "after is beyond the end of this list. If the exchange was restored, some of what you have \
+        read is lost: read the list again from an earlier point, and compare";
+    Err(Problem::new(StatusCode::CONFLICT, Code::HistoryLost, detail).of("after"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::state::NO_EXECUTION;
+    use std::cell::RefCell;
+    use std::future::ready;
+    use wire::{Outbound, SessionId, TradeId};
+
+    #[tokio::test]
+    async fn a_cursor_beyond_its_list_is_lost_unless_the_node_was_lagging() {
+        let owner = Owner::Key(SessionId(1));
+        let state = RefCell::new(ExchangeState::new(&market::Limits::default()));
+        let execute = |trade: u64| {
+            let execution = HistoricExecution { trade: TradeId(trade), ..NO_EXECUTION };
+            state.borrow_mut().history.push(LogKey::Executions(owner), &execution);
+        };
+        let end_of = |list: List| list.end(&state.borrow(), false);
+        let unreachable = || ready(Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, Code::NotCurrent, "")));
+        assert!(end_of(List::Executions(owner)).is_before(1));
+        execute(7);
+        state.borrow_mut().place.outbound = Outbound(20);
+        for (list, last) in [
+            (List::Executions(owner), 7),
+            (List::Orders(owner), FINISHED),
+            (List::Movements(ParticipantId(1)), 20_999),
+        ] {
+            let end = || end_of(list);
+            assert!(check_reached(last, end, unreachable()).await.is_ok(), "{list:?} needs no probe");
+            let undecided = check_reached(last + 1, end, unreachable()).await.unwrap_err();
+            assert_eq!(undecided.code, Code::NotCurrent, "{list:?}");
+            let lost = check_reached(last + 1, end, ready(Ok(()))).await.unwrap_err();
+            assert_eq!(lost.code, Code::HistoryLost, "{list:?}");
+        }
+        let catching_up = async {
+            execute(9);
+            Ok(())
+        };
+        assert!(check_reached(9, || end_of(List::Executions(owner)), catching_up).await.is_ok());
+
+        state.borrow_mut().history.begin_late(LogKey::Orders(owner), Outbound(20));
+        assert!(!end_of(List::Orders(owner)).is_before(FINISHED + 5), "the node lacks earlier orders");
+    }
+}

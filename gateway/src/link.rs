@@ -489,7 +489,7 @@ impl<T: Transport> GatewayLink<T> {
             .events
             .poll_batches(now, &mut |batch| batch.take_each(&mut take))
             .context("cannot receive events")?;
-        self.set_awaiting(is_waiting);
+        self.is_event_waiting = is_waiting;
         let Self { following, backpressure, .. } = self;
         if let Some((engine, cause)) = delivered {
             backpressure.handle_event(now, engine, cause, following.committed().seq);

@@ -128,6 +128,8 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
         work += link.publish_status(now, |link| detail(frontend, link, self.connections));
         self.shed_reporter.publish(now, frontend.status().shed);
         let admission = &frontend.commands().admission;
+        let has_requests = frontend.status().unanswered > 0;
+        link.await_commits(|session| has_requests || frontend.awaits_events_of(session));
         self.commits.update(now, (admission.in_flight() > 0).then(|| admission.committed()));
         self.answers.update(now, (frontend.status().unanswered > 0).then(|| link.answered()));
         self.due = self.link.next_deadline().unwrap_or(now);

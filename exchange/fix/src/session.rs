@@ -433,7 +433,7 @@ impl<O: Outbox> Session<O> {
     ) -> bool {
         self.set_now(now);
         self.reject_current_with(|core, message| {
-            core.business_reject(message, reason, ref_id.as_bytes(), text)
+            core.business_reject(message, reason, ref_id.as_bytes(), text);
         })
     }
 

@@ -11,7 +11,7 @@ use frontend::{ClientEvent, CommandSender, ConnectionId, Frontend, FrontendStatu
 use node::{Started, Waker};
 use std::ops::RangeInclusive;
 use std::sync::{Arc, OnceLock};
-use wire::{CommandKind, Event, FrameError, Nanos, NodeId};
+use wire::{CommandKind, Event, FrameError, Nanos, NodeId, SessionId};
 
 /// The frontend of the exchange.
 pub struct ExchangeFrontend {
@@ -165,6 +165,10 @@ impl Frontend for ExchangeFrontend {
 
     fn is_idle(&self, now: Nanos) -> bool {
         self.sessions.is_idle(now)
+    }
+
+    fn awaits_events_of(&self, session: SessionId) -> bool {
+        self.sessions.awaits_events_of(session)
     }
 
     fn next_deadline(&self) -> Option<Nanos> {

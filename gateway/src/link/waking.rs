@@ -5,13 +5,16 @@
 use super::{GatewayLink, GatewayPorts};
 use bus::{Publication, Socket, Subscription, Transport};
 use std::os::fd::RawFd;
-use wire::Nanos;
+use wire::{Nanos, SessionId, event};
+
+/// If more events than this wait for their commit, the gateway assumes that one of them is for its clients.
+const MAX_INSPECTED_EVENTS: u64 = 32;
 
 impl<T: Transport> GatewayLink<T> {
-    /// Schedules a read of frames and acknowledgements if an event may need a newer commit index. They are
+    /// Schedules a read of frames and acknowledgements if a new event may need a newer commit index. They are
     /// also read after each leader heartbeat.
     pub(crate) fn schedule_commit_reads_if_needed(&mut self) {
-        if self.is_event_waiting || self.ports.events.may_have_data() {
+        if self.ports.events.may_have_data() {
             self.schedule_commit_reads();
         }
     }
@@ -40,12 +43,18 @@ impl<T: Transport> GatewayLink<T> {
         }
     }
 
-    /// Sets whether an event is waiting for its command to commit. While one is, frames and acknowledgements
-    /// wake the gateway.
-    pub(super) fn set_awaiting(&mut self, is_waiting: bool) {
-        self.is_event_waiting = is_waiting;
-        self.ports.acks.set_wakeups(is_waiting);
-        self.ports.sequenced.set_wakeups(is_waiting);
+    /// Lets frames and acknowledgements wake the gateway only while an event that `is_awaited` waits for its
+    /// commit. Every gateway receives every event, so all of them would otherwise wake up for each order's
+    /// acknowledgements. The other events are released with a later event or leader heartbeat.
+    pub(crate) fn await_commits(&mut self, is_awaited: impl Fn(SessionId) -> bool) {
+        let events = &self.ports.events;
+        let is_urgent =
+            |number| events.peek(number).is_none_or(|bytes| is_awaited(event::addressee(bytes).0));
+        let wakes = self.is_event_waiting
+            && (events.lag() > MAX_INSPECTED_EVENTS
+                || (events.expected()..events.expected() + events.lag()).any(is_urgent));
+        self.ports.acks.set_wakeups(wakes);
+        self.ports.sequenced.set_wakeups(wakes);
     }
 
     /// Whether the link has nothing urgent to receive or send.

@@ -1,6 +1,6 @@
 //! Clients are told only what is committed, also after a change of sequencers.
 
-use crate::exchange::LOGGERS;
+use crate::exchange::{ACKS, LOGGERS};
 use crate::harness::{Harness, HarnessConfig};
 use wire::event::EventData;
 use wire::{Epoch, Event, Nanos, Outbound, Position};
@@ -25,6 +25,27 @@ fn no_report_is_sent_before_its_frame_is_committed() {
     harness.settle();
     harness.expect_message(0, "150=0|11=a");
     assert_eq!(harness.node(0).committed(), harness.core.last());
+}
+
+#[test]
+fn acknowledgements_wake_only_the_gateways_whose_clients_wait_for_a_report() {
+    let mut harness = Harness::with(HarnessConfig { gateways: 2, ..HarnessConfig::default() });
+    harness.connect(0, 0);
+    harness.connect(1, 1);
+    harness.settle();
+    harness.order(1, "resting", 2, 1, "2.00");
+    harness.settle();
+    assert_eq!(harness.hub.woken_by(ACKS), [false, false]);
+    harness.core.loggers_write = false;
+    harness.order(0, "low", 1, 1, "1.00");
+    harness.run_steps(10);
+    assert_eq!(harness.hub.woken_by(ACKS), [true, false]);
+    harness.order(0, "crossing", 1, 1, "2.00");
+    harness.run_steps(10);
+    assert_eq!(harness.hub.woken_by(ACKS), [true, true], "a fill waits behind another client's events");
+    harness.core.loggers_write = true;
+    harness.settle();
+    assert_eq!(harness.hub.woken_by(ACKS), [false, false]);
 }
 
 #[test]

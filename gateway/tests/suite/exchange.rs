@@ -31,7 +31,7 @@ const NAMES: SessionNames = SessionNames { tag: *b"TST" };
 const SEQUENCED: SocketAddrV4 = at(1);
 const EVENTS: SocketAddrV4 = at(2);
 const CONTROL: SocketAddrV4 = at(3);
-const ACKS: SocketAddrV4 = at(4);
+pub(crate) const ACKS: SocketAddrV4 = at(4);
 const STATUS: SocketAddrV4 = at(5);
 const ENGINE: SocketAddrV4 = at(50);
 /// The loggers that vote, each in its first incarnation.

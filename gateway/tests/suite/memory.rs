@@ -35,6 +35,7 @@ struct Inbox {
     datagrams: VecDeque<(SocketAddr, Vec<u8>)>,
     /// Buffers of datagrams that were read.
     spare: Vec<Vec<u8>>,
+    wakes: bool,
 }
 
 impl Inbox {
@@ -75,7 +76,10 @@ impl Hub {
     pub(crate) fn open(&self, at: SocketAddrV4) -> Port {
         let inboxes = &mut self.0.borrow_mut().inboxes;
         let id = inboxes.last_key_value().map_or(0, |(id, _)| id + 1);
-        inboxes.insert(id, Inbox { at: SocketAddr::V4(at), datagrams: VecDeque::new(), spare: Vec::new() });
+        inboxes.insert(
+            id,
+            Inbox { at: SocketAddr::V4(at), datagrams: VecDeque::new(), spare: Vec::new(), wakes: true },
+        );
         Port { hub: self.clone(), id, from: SocketAddr::V4(at) }
     }
 
@@ -83,6 +87,13 @@ impl Hub {
     pub(crate) fn open_any(&self) -> Port {
         let next = self.0.borrow().inboxes.last_key_value().map_or(0, |(id, _)| id + 1);
         self.open(at(FIRST_OWN + next))
+    }
+
+    /// For each member of a group, in the order of joining, whether a datagram would wake it.
+    #[allow(dead_code, reason = "the benchmark shares this file")]
+    pub(crate) fn woken_by(&self, group: SocketAddrV4) -> Vec<bool> {
+        let air = self.0.borrow();
+        air.inboxes.values().filter(|inbox| inbox.at == group.into()).map(|inbox| inbox.wakes).collect()
     }
 
     /// Loses this share of the datagrams of every stream from here on.
@@ -154,4 +165,8 @@ impl Socket for Port {
     }
 
     fn descriptors(&self, _: &mut Vec<RawFd>) {}
+
+    fn set_wakeups(&mut self, enabled: bool) {
+        self.inbox(|inbox| inbox.wakes = enabled);
+    }
 }

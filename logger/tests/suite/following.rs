@@ -199,6 +199,29 @@ fn with_synced_durability_a_truncated_log_acknowledges_the_new_frames_only_after
 }
 
 #[test]
+fn the_syncing_thread_acknowledges_nothing_that_was_overtaken_during_its_sync() {
+    for overtaken_by in ["nothing", "a promise", "a truncation", "an incarnation"] {
+        let dir = tempdir().unwrap();
+        let start = Start { durability: Durability::Synced, token: 1, ..Start::default() };
+        let mut process = Process::with_incarnation(dir.path(), start);
+        let (pending, history) = (process.node.delegate_acks(), History::first(20));
+        process.follow(&history, 0);
+        let unsynced = pending.take().unwrap();
+        assert!(pending.confirm(unsynced, wire::Seq(process.node.log().synced())).is_none());
+        match overtaken_by {
+            "a promise" => process.prepare(2, 7),
+            "a truncation" => process.follow(&history.next(2, 10, 20), 0),
+            "an incarnation" => process.admit(1, 9),
+            _ => {}
+        }
+        let synced = wire::Seq(process.node.log().syncer().sync_once().unwrap());
+        assert!(synced >= history.last().seq);
+        let acknowledged = pending.confirm(unsynced, synced).map(|ack| ack.position);
+        assert_eq!(acknowledged, (overtaken_by == "nothing").then(|| history.last()), "{overtaken_by}");
+    }
+}
+
+#[test]
 fn a_restarted_logger_continues_its_epoch_behind_its_last_frame() {
     let dir = tempdir().unwrap();
     let mut process = Process::with_incarnation(dir.path(), Start::default());

@@ -515,6 +515,10 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
         self.receiver.lag()
     }
 
+    fn peek(&self, number: u64) -> Option<&[u8]> {
+        self.receiver.peek(number)
+    }
+
     fn missing_since(&self) -> Option<Nanos> {
         let missing = self.missing.number == self.receiver.expected() && self.receiver.lag() > 0;
         missing.then_some(self.missing.since)

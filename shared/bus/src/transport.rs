@@ -157,6 +157,11 @@ pub trait Subscription {
     /// The number of frames that are known to exist but have not been delivered yet.
     fn lag(&self) -> u64;
 
+    /// Frame `number`, if it has arrived and is waiting to be delivered.
+    fn peek(&self, _number: u64) -> Option<&[u8]> {
+        None
+    }
+
     /// When the next expected frame was first requested, if it is still missing. Always `None` for transports
     /// that never request retransmissions.
     fn missing_since(&self) -> Option<Nanos> {

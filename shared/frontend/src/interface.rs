@@ -8,7 +8,7 @@ use archive::{FetchedReports, ReportRange, SnapshotMetadata};
 use cluster::{Message, StreamState};
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
-use wire::{Event, FrameError, Incarnation, Nanos, NodeId, Outbound, Rules};
+use wire::{Event, FrameError, Incarnation, Nanos, NodeId, Outbound, Rules, SessionId};
 
 /// An application's client sessions, as driven by a gateway. Implementations do no I/O, so that the simulator
 /// can run them too.
@@ -52,6 +52,12 @@ pub trait Frontend: Send + 'static {
 
     /// Whether the gateway may skip a duty cycle if nothing has arrived from the cluster.
     fn is_idle(&self, now: Nanos) -> bool;
+
+    /// Whether a client of this gateway may be waiting for events that are addressed to `session`. Other events
+    /// can be delivered up to two leader heartbeats late.
+    fn awaits_events_of(&self, _session: SessionId) -> bool {
+        true
+    }
 
     /// When the frontend's next timer expires, if one is set.
     fn next_deadline(&self) -> Option<Nanos>;

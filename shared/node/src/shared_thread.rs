@@ -159,16 +159,8 @@ impl Member {
         match catch_unwind(AssertUnwindSafe(|| self.running.cycle(now))) {
             _ if self.abort.requested() => Some(Err(ServiceFailure::Aborted)),
             Ok(Ok(Cycle::Worked(work))) => {
-                let latest = if work > 0 {
-                    now
-                } else {
-                    now.saturating_add(LONGEST_SLEEP)
-                };
-                self.due = if latest == now {
-                    now
-                } else {
-                    self.running.next_deadline(now).map_or(latest, |at| at.min(latest))
-                };
+                let deadline = if work > 0 { Some(now) } else { self.running.next_deadline(now) };
+                self.due = deadline.unwrap_or(Nanos(u64::MAX)).min(now.saturating_add(LONGEST_SLEEP));
                 None
             }
             Ok(Ok(Cycle::Finished)) => Some(Ok(())),

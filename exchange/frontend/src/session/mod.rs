@@ -318,6 +318,15 @@ impl ClientSessions {
             && self.logons.duplicates.is_empty()
     }
 
+    /// Whether the session's client is connected here. Events for no known session, such as a change of
+    /// phase, may concern any client.
+    pub(crate) fn awaits_events_of(&self, session: SessionId) -> bool {
+        self.clients
+            .by_session
+            .get(&session)
+            .is_none_or(|index| self.clients[*index].core.connection.is_some())
+    }
+
     /// The next time at which there is something to do.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Nanos> {

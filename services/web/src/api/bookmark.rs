@@ -64,6 +64,10 @@ impl Bookmark {
     /// Returns `None` while this node may merely lag behind the node that wrote the bookmark. The timestamp
     /// tells lag from loss, because a reader of public trades has no key with which to probe the log.
     fn has_survived(self, state: &ExchangeState) -> Option<bool> {
+        // A node without API keys tracks no histories, but still knows whether there ever was a restore.
+        if state.last_restore == Token(0) && state.place.outbound.0 >= self.position.seq {
+            return Some(true);
+        }
         let is_in_log = state.wallet.sent.links.has(self.position, state.place.outbound);
         (is_in_log || state.history.time > self.at).then_some(is_in_log)
     }

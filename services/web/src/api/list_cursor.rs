@@ -45,6 +45,10 @@ impl List {
         if Bookmark::of_request(headers)?.is_some() || !app.state().has_rules_6() {
             return Ok(());
         }
+        // Without a restore no cursor can be stale, and a released client may pass any trade's id.
+        if app.state().last_restore.0 == 0 {
+            return Ok(());
+        }
         let end = || self.end(&app.state(), has_all);
         check_reached(after, end, catch_up(app, trader)).await
     }

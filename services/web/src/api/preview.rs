@@ -35,8 +35,7 @@ pub(crate) struct Preview {
     pub(crate) value: String,
     /// The fee of these fills.
     pub(crate) fee: String,
-    /// What the account needs at most: money for a purchase with its fee, shares or the base asset for a
-    /// sale.
+    /// What the account needs at most: money for a purchase with its fee, shares or the base asset for a sale.
     pub(crate) required: String,
     /// The currency or symbol of `required`.
     pub(crate) required_asset: String,
@@ -47,7 +46,8 @@ pub(crate) struct Preview {
 /// Checks and estimates an order.
 pub(super) fn of(
     state: &ExchangeState,
-    (owner, account): (ParticipantId, AccountId),
+    owner: ParticipantId,
+    account: AccountId,
     instrument: &Instrument,
     requested: &RequestedOrder,
 ) -> Result<Preview, Problem> {

@@ -160,7 +160,7 @@ async fn place_order(
             None => state.default_account(owner).unwrap_or_default(),
         };
         if is_dry_run {
-            let preview = preview::of(&state, (owner, account), instrument, &requested)?;
+            let preview = preview::of(&state, owner, account, instrument, &requested)?;
             return Ok((StatusCode::OK, Answer::Preview(preview)));
         }
         let (symbol, decimals) = (instrument.terms.symbol, Decimals::of(&instrument.terms));

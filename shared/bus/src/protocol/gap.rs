@@ -390,6 +390,11 @@ impl GapRepair {
         retries.chain(reordered).min()
     }
 
+    /// Frame `number`, if it has arrived and is waiting to be delivered.
+    pub(crate) fn peek(&self, number: u64) -> Option<&[u8]> {
+        self.window.as_ref().filter(|_| number >= self.expected && self.is_buffered(number))?.get(number)
+    }
+
     /// Whether a frame that is known to exist has not arrived. Frames that only wait for the consumer need no
     /// timer, which would wake the thread for nothing.
     #[inline]

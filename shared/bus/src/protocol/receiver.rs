@@ -207,6 +207,11 @@ impl Receiver {
         self.gap.lag()
     }
 
+    /// Frame `number`, if it has arrived and is waiting to be delivered.
+    pub(crate) fn peek(&self, number: u64) -> Option<&[u8]> {
+        self.gap.peek(number)
+    }
+
     /// One past the session's last frame, once the publisher has ended the session.
     #[must_use]
     pub const fn session_end(&self) -> Option<u64> {

@@ -1,13 +1,12 @@
 //! A sleeping thread is woken by its sockets, reads those that are readable, and misses none of them.
 
 use bus::{DatagramSocket, Socket, SocketOptions, in_process, readiness};
-use node::{Idle, IdleStrategy};
+use node::{Idle, IdleStrategy, Waker};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::os::fd::AsRawFd;
 use testing::own_process;
 use wire::Nanos;
 
-/// Early enough that the interval after which all sockets are read has not passed.
 const NOW: Nanos = Nanos(1);
 
 fn socket() -> DatagramSocket {
@@ -62,6 +61,8 @@ fn a_forced_read_finds_data_that_the_kernel_has_not_reported_yet() {
     let (mut one, _other, _idle) = idle_on_two_sockets();
     send_to(&one);
     one.schedule_read();
+    assert_eq!(read(&mut one), 0, "a scheduled read relies on the poll");
+    one.force_read();
     assert_eq!(read(&mut one), 1);
 }
 
@@ -107,7 +108,7 @@ fn a_thread_reads_a_group_from_the_kernel_once_in_a_cycle() {
     idle.idle(1, NOW, None).unwrap();
     assert_eq!(read(&mut one), 0);
     send();
-    other.schedule_read();
+    other.force_read();
     assert_eq!(read(&mut other), 0, "the first member has read for it");
     idle.idle(0, NOW, None).unwrap();
     assert_eq!((read(&mut other), read(&mut one)), (1, 1));
@@ -131,7 +132,7 @@ fn other_processes_wake_no_reader_whose_thread_publishes_the_same_stream() {
     let mut idle = Idle::new(IdleStrategy::Block, &[member.as_raw_fd()]).unwrap();
     publisher.set_published_group(Some(group));
     assert!(is_woken(&mut member), "another thread may stall");
-    idle.watch(&[publisher.as_raw_fd()]).unwrap();
+    idle.watch(&[publisher.as_raw_fd()]);
     assert!(!is_woken(&mut member));
 
     assert_eq!(read(&mut member), 0);
@@ -149,4 +150,61 @@ fn other_processes_wake_no_reader_whose_thread_publishes_the_same_stream() {
     assert!(!is_woken(&mut member));
     idle.unwatch(&[publisher.as_raw_fd()]);
     assert!(is_woken(&mut member), "its node has ended");
+}
+
+#[test]
+fn only_the_node_with_input_is_woken_and_no_periodic_read_hides_a_missed_wakeup() {
+    let mut idle = Idle::new(IdleStrategy::Block, &[]).unwrap();
+    let mut sockets = [socket(), socket(), socket()];
+    let wakers = sockets.each_ref().map(|socket| idle.watch(&[socket.as_raw_fd()]));
+    assert_eq!(wakers.each_ref().map(Waker::take), [true; 3], "each node has a first cycle");
+    assert_eq!(sockets.each_mut().map(read), [0; 3]);
+    sockets[2].set_wakeups(false);
+    for hour in 1..4 {
+        send_to(&sockets[2]);
+        send_to(&sockets[0]);
+        idle.idle(0, Nanos(hour * 3_600 * Nanos::SECOND.0), None).unwrap();
+        assert_eq!(wakers.each_ref().map(Waker::take), [true, false, false]);
+        assert_eq!(sockets.each_mut().map(read), [1, 0, 0]);
+    }
+}
+
+/// Tries every order of five steps, from whatever state the previous order has left.
+#[test]
+fn no_member_of_a_shared_socket_misses_a_wakeup() {
+    if !own_process::is_this() {
+        return own_process::run(&[], module_path!(), "no_member_of_a_shared_socket_misses_a_wakeup");
+    }
+    const KINDS: u32 = 6;
+    const MAX_POLLS: u32 = 20_000_000;
+    let (mut members, send) = members_of_a_group();
+    let mut idle = Idle::new(IdleStrategy::Spin, &[]).unwrap();
+    let wakers = members.each_ref().map(|member| idle.watch(&[member.as_raw_fd()]));
+    let (mut wakes, mut unread) = ([true; 2], [0; 2]);
+    for order in 0..KINDS.pow(5) {
+        for step in (0..5).map(|at| (order / KINDS.pow(at) % KINDS) as usize) {
+            let at = step % 2;
+            match step {
+                0 | 1 => {
+                    wakes[at] = !wakes[at];
+                    members[at].set_wakeups(wakes[at]);
+                }
+                2 | 3 if wakers[at].take() => while members[at].recv(|_, _| unread[at] -= 1).unwrap() > 0 {},
+                4 => {
+                    send();
+                    unread = unread.map(|count| count + 1);
+                }
+                _ => {}
+            }
+            if step > 1 {
+                let is_missed = |at: usize| wakes[at] && unread[at] > 0 && !wakers[at].is_woken();
+                // A busy kernel can deliver a datagram after the send has returned, so poll repeatedly.
+                let is_announced = (0..MAX_POLLS).any(|_| {
+                    idle.idle(0, NOW, None).unwrap();
+                    !is_missed(0) && !is_missed(1)
+                });
+                assert!(is_announced, "order {order}: {unread:?} unread");
+            }
+        }
+    }
 }

@@ -1,13 +1,17 @@
 //! Seeds for every build: some that are new, and every one that ever failed.
 
 use sim::run;
+use std::collections::BTreeSet;
 
 /// They take about a minute.
 const NEW_SEEDS: u64 = 100;
 
-fn check(seeds: impl Iterator<Item = u64>) {
+/// Returns the names of the situations that occurred in any run.
+fn check(seeds: impl Iterator<Item = u64>) -> BTreeSet<&'static str> {
+    let mut occurred = BTreeSet::new();
     let failed: Vec<_> = seeds
         .map(|seed| run(seed, false))
+        .inspect(|outcome| occurred.extend(outcome.counts.keys().copied()))
         .filter_map(|outcome| {
             outcome.violation.map(|violation| format!("seed {}: {violation}", outcome.seed))
         })
@@ -17,6 +21,7 @@ fn check(seeds: impl Iterator<Item = u64>) {
         "again with `cargo run --release -p sim -- --seed N --trace`:\n{}",
         failed.join("\n")
     );
+    occurred
 }
 
 #[test]
@@ -31,7 +36,8 @@ fn the_same_seed_makes_the_same_run() {
 
 #[test]
 fn new_seeds_violate_no_guarantee() {
-    check(10_000..10_000 + NEW_SEEDS);
+    let occurred = check(10_000..10_000 + NEW_SEEDS);
+    assert!(occurred.contains("acknowledgement withdrawn during its sync"), "{occurred:?}");
 }
 
 #[test]

@@ -19,8 +19,8 @@ use wire::{Digest, Nanos, NodeId, Position, Seq};
 /// then it has already tried to transfer leadership.
 const DEAFNESS_REPORTED_AFTER: Nanos = Nanos(2 * Nanos::SECOND.0);
 
-/// Lists the configured nodes by role. The engine configured as hot is sorted first, because the first engine
-/// in the roster is the preferred initial hot engine.
+/// Lists the configured nodes by role. The engine configured as hot is sorted first. That order only breaks
+/// ties: when choosing a hot engine, supervisors prefer the one beside the leading sequencer.
 #[must_use]
 pub fn roster(configuration: &Configuration) -> Roster {
     let ids = |role| -> Vec<NodeId> { configuration.nodes_of(role).map(|node| node.id).collect() };

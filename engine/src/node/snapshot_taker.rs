@@ -8,9 +8,9 @@ use wire::Position;
 /// Writes a consistent snapshot in the background, pausing the replica only to capture its state.
 ///
 /// 1. Call `begin` right after executing the command that requests a snapshot.
-/// 2. Call `show()` once the position returned by [`SnapshotTaker::at`] is committed, which may be
-///    immediately. The snapshot stays unpublished until then. Call `give_up()` instead if an epoch change
-///    discards that position.
+/// 2. Call `show()` once the position returned by [`SnapshotTaker::at`] is committed and a peer engine, if
+///    there is one, has confirmed the digest. The snapshot stays unpublished until then. Call `give_up()`
+///    instead if an epoch change discards that position.
 /// 3. Call `poll()` until it returns the outcome.
 pub trait SnapshotTaker<M>: fmt::Debug + Send {
     /// Starts writing the current state. Fails if another snapshot is in progress or a system call fails.

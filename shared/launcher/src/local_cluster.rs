@@ -20,8 +20,9 @@ const START_TIMEOUT: Nanos = Nanos(20 * Nanos::SECOND.0);
 /// Before a node's first status, using this much CPU time counts as progress: the node is reading its log or
 /// allocating memory.
 const PROGRESS_MS: u64 = 100;
-/// Executing this many frames counts as progress for an engine, whose replay the gateways are waiting for.
-/// The number exceeds what an idle sequencer appends by itself within the start timeout.
+/// Gateways are not ready until an engine has replayed the log, so startup keeps waiting each time an engine
+/// executes this many more frames. The step is large so that an idle sequencer's ticks cannot keep a stuck
+/// startup from timing out.
 const PROGRESS_FRAMES: u64 = 128;
 /// A node that does not stop within this time after SIGTERM is killed.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);

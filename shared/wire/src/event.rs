@@ -144,7 +144,8 @@ pub struct CopyOf {
 }
 
 impl CopyOf {
-    /// Refers to an original that is `back` events before the copy and addressed to `session`.
+    /// Creates a drop copy's reference to the event that it duplicates. That original is `back` events
+    /// earlier in the event stream, and was addressed to `session`.
     ///
     /// # Panics
     /// If the session id does not fit in three bytes. Engines never allow ids that large.

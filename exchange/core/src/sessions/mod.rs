@@ -43,8 +43,8 @@ pub struct Owner {
 pub struct DeliveryState {
     /// The last event of the session that was certainly sent to the client, or that needs no message.
     pub report: ReportSeq,
-    /// The last MsgSeqNum (FIX 34) that was certainly used for events up to `report`; 0 if none was since the
-    /// last reset.
+    /// The outbound MsgSeqNum (FIX 34) that the gateway had reached at its latest delivery watermark, which
+    /// covers the events up to `report`. 0 if none was recorded since the sequence numbers were last reset.
     pub marked: u64,
     /// The highest MsgSeqNum that may have been used; 0 if none.
     pub numbered: u64,

@@ -78,8 +78,8 @@ pub(crate) struct Ownership {
     /// The number of logon commands sent but not yet sequenced. Only the latest belongs to the current
     /// connection.
     pub(crate) logons_in_flight: u32,
-    /// Whether a logon was sent with no logout since. If so, the exchange considers the session logged on, or
-    /// soon will.
+    /// Whether the exchange considers the session logged on through this gateway, or soon will. Set when a
+    /// logon is sent; cleared by a logout, a takeover or a session reset.
     pub(crate) is_open_at_exchange: bool,
     /// A logout that waits until a command can be sent.
     pub(crate) queued_logout: Option<LogoutReason>,

@@ -569,8 +569,9 @@ impl ToCommands for DefineArgs {
     }
 }
 
-/// Converts the configuration's founding commands that match `wanted` into operator commands. Fails if none
-/// match.
+/// Builds the operator commands that apply entries of the configuration file, such as an instrument or a
+/// session, to a running exchange. `wanted` selects among the founding commands, which would set up a new
+/// exchange from that file. If it selects none, the error says that the file lists no `what`.
 pub(super) fn configured_commands(
     configuration: &Configuration,
     act: OperatorAction,

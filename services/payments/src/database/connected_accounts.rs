@@ -1,5 +1,5 @@
-//! Maps sellers to their connected accounts at the provider. An account's state is not stored, but fetched
-//! from the provider when needed.
+//! Maps sellers to their connected accounts at the provider, and records whether each seller has submitted
+//! their details (`has_details`). The rest of an account's state is fetched from the provider when needed.
 
 use super::{Connection, DatabaseError};
 use crate::provider::ConnectedAccount;

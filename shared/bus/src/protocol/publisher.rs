@@ -97,7 +97,8 @@ pub struct Publisher {
     sent: u64,
     /// Frames below this number have been flushed and may be sent.
     flushed: u64,
-    /// Frames below this number may lack a checksum, because a muted publisher computes them lazily.
+    /// Frames below this number may still need a checksum before they are sent. A muted publisher rarely
+    /// sends the frames that it stores, so it defers that work to `add_checksums`.
     unchecked_below: u64,
     /// Frames that were published since the last tick; `None` if bursts are not kept.
     in_cycle: Option<u64>,

@@ -83,14 +83,14 @@ pub(crate) struct File {
 pub(crate) struct Cluster {
     /// 1 to 64 characters. Nodes reject the logs of a cluster with another name, so it cannot change.
     pub(crate) name: Spanned<String>,
-    /// Three upper-case letters or digits, with which every MoldUDP64 session begins.
+    /// The prefix of every MoldUDP64 session name: three upper-case letters or digits.
     pub(crate) tag: Spanned<String>,
     /// Each node keeps its files in a directory of its name below this one.
     pub(crate) data: PathBuf,
     /// The name of the service that the cluster runs instead of the exchange.
     pub(crate) application: Option<String>,
     /// With `true`, consecutive transfers of a batch share [one event and its
-    /// number](../wallet.md#compact-events). Off unless it is given; `lockstep init` writes it.
+    /// number](../wallet.md#compact-events). Off by default, but `lockstep init` turns it on.
     #[serde(default)]
     pub(crate) compact_events: bool,
 }
@@ -128,22 +128,24 @@ section! {
         /// The address of the interface for multicast. Needed only if that is not the interface of the node's
         /// `address`; each host's file then differs in this line.
         interface: Option<Ipv4Addr>,
-        /// Multicast with 0 stays on the host, and with 1 in the network. Add 1 for each router.
+        /// The time to live of multicast packets: 0 keeps them on the host, 1 in the subnet. Add 1 for each
+        /// router.
         ttl: u32 = 0,
         /// Whether nodes on the same host receive each other's multicast.
         loopback: bool = true,
-        /// Of each socket. A node warns if the kernel grants less.
+        /// The size of each socket's receive buffer. A node warns if the kernel grants less.
         receive_buffer: Size = "4MiB",
-        /// Of each socket.
+        /// The size of each socket's send buffer.
         send_buffer: Size = "1MiB",
-        /// By default 1472B, which fits one Ethernet packet; 16KiB if all nodes have loopback addresses.
+        /// The largest datagram that nodes send. By default 1472B, which fits one Ethernet packet; 16KiB if
+        /// all nodes have loopback addresses.
         max_datagram: Option<Size>,
         /// Processes of one host exchange messages through `/dev/shm`.
         shared_memory: bool = false,
         /// The file with the cluster key, which authenticates the nodes.
         key: Option<PathBuf>,
-        /// Where nodes listen, if not at the host of their `address`: `"0.0.0.0"` in containers and with
-        /// address translation.
+        /// The IP address that nodes bind, if not the one in their `address`. Use `"0.0.0.0"` in containers
+        /// and behind NAT.
         listen: Option<Ipv4Addr>,
         /// Without multicast, processes find each other at this UDP port plus the `id` of their first node.
         discovery_port: u16 = 31_500,
@@ -154,7 +156,7 @@ section! {
     Aeron {
         /// The media driver's directory (`AERON_DIR`), the same on every host.
         directory: PathBuf = "/dev/shm/aeron",
-        /// A power of two from 64KiB to 1GiB.
+        /// The size of an Aeron term buffer: a power of two from 64KiB to 1GiB.
         term_length: Size = "1MiB",
         /// How often a sleeping thread polls for messages: 1us to 10ms.
         look_every: Duration = "200us",
@@ -165,39 +167,39 @@ section! {
     Timing {
         /// Idle time after which a stream sends a heartbeat.
         heartbeat: Duration = "10ms",
-        /// Idle time after which the sequencer stamps a tick.
+        /// Idle time after which the sequencer logs a tick, a command that advances the engines' clock.
         tick: Duration = "1s",
         /// Interval of a node's status reports: 10ms or more.
         status: Duration = "100ms",
         /// How long a receiver waits for a missing datagram before it requests it.
         repair_after: Duration = "200us",
-        /// How long it waits for the answer before it asks another source.
+        /// How long a receiver waits for a retransmission before it asks another source.
         repair_retry: Duration = "5ms",
         /// Interval of the leading sequencer's heartbeats.
         lead: Duration = "5ms",
         /// Interval of the hot engine's heartbeats. By default a fifth of `takeover`, from 2ms to 20ms; 2ms
         /// with `standby = "muted"`.
         beat: Option<Duration>,
-        /// Silence of the hot engine after which its successor takes over: at least twice `beat`. By default
-        /// two fifths of `failover`, from 10ms to 100ms. With `standby = "muted"` clients wait for it, and
-        /// the default is 10ms; dedicated cores allow 400us with a `beat` of 100us.
+        /// How long the hot engine may be silent before its successor takes over: at least twice `beat`. By
+        /// default two fifths of `failover`, from 10ms to 100ms. With `standby = "muted"`, clients get no
+        /// reports meanwhile, so the default is 10ms. Dedicated cores allow 400us with a `beat` of 100us.
         takeover: Option<Duration>,
-        /// After needless takeovers the successor waits up to this many times as long; with
-        /// `standby = "muted"` at most 200ms. 1 turns that off.
+        /// After takeovers from an engine that was only slow, `takeover` grows by up to this factor (to at
+        /// most 200ms with `standby = "muted"`). 1 turns that off.
         takeover_backoff: u32 = 20,
-        /// Silence of the leading sequencer after which the supervisors replace it: at least four times
-        /// `lead` and `heartbeat`. They notice the exit of its process at once. After eight times this, a
-        /// silent gateway's clients count as disconnected.
+        /// How long the leading sequencer may be silent before the supervisors replace it: at least four
+        /// times `lead` and `heartbeat`. They notice at once if its process exits. If a gateway is silent for
+        /// eight times this long, its clients count as disconnected.
         failover: Duration = "250ms",
-        /// Interval at which supervisors repeat who may lead.
+        /// Interval at which supervisors announce again which node may lead.
         grant: Duration = "50ms",
-        /// The shortest silence of the supervisors' leader after which they elect another.
+        /// The supervisors' minimum Raft election timeout.
         election: Duration = "500ms",
     }
 }
 section! {
-    /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. Gateways reject new orders
-    /// from 90 % of `commands`, `engine` or `uncommitted` until it is below 70 %.
+    /// `[rings]`: queue lengths in messages, as powers of two from 64 to 16777216. When `commands`, `engine`
+    /// or `uncommitted` is 90 % full, gateways reject new orders until that queue is below 70 %.
     Rings {
         /// Frames that a sequencer keeps for retransmission.
         sequenced: usize = 65_536,
@@ -209,9 +211,9 @@ section! {
         engine: usize = 32_768,
         /// Messages that a receiver holds while an earlier one is missing.
         reorder: usize = 8_192,
-        /// Frames that are stamped and not committed: any number from 1 to 1048576, below all of the above
-        /// except `commands`. A new exchange starts with a command for each entry of this file, and all must
-        /// fit: 10,000 instruments need 10240 here and 16384 for `reorder`.
+        /// The most frames that may be sequenced but not yet committed: any number from 1 to 1048576, below
+        /// every other ring except `commands`. A new exchange starts with a command for each entry of this
+        /// file, and all must fit: 10,000 instruments need 10240 here and 16384 for `reorder`.
         uncommitted: usize = 4_096,
     }
 }
@@ -227,20 +229,20 @@ section! {
         /// With `"since-snapshot"`, the log and the events before the oldest kept snapshot move to the
         /// archive.
         retain: Retain = "all",
-        /// How much a logger reads again each second to find damage. With 0B it finds only what readers
-        /// report.
+        /// How much of its log a logger rereads each second to detect corruption. With 0B it learns of
+        /// corruption only from readers.
         scrub_rate: Size = "2MiB",
     }
 }
 section! {
     /// `[snapshot]`
     Snapshot {
-        /// A snapshot is taken after this many frames (100 or more). 0 turns that off. A host that starts
-        /// again needs about 4 seconds for each million since the last one.
+        /// A snapshot is taken after this many frames (100 or more). 0 turns that off. A restart takes about
+        /// 4 seconds for each million frames since the last snapshot.
         commands: u64 = 4_000_000,
-        /// It is also taken after this time (1s or more), if anything happened. 0s turns that off.
+        /// A snapshot is also taken after this time (1s or more), if anything happened. 0s turns that off.
         every: Duration = "1h",
-        /// How many are kept at each logger, and at the engine that writes them: 1 to 64.
+        /// How many snapshots are kept at each logger, and at the engine that writes them: 1 to 64.
         keep: usize = 3,
         /// How often publishers, reporters and web nodes write a checkpoint: 1s or more.
         followers: Duration = "10min",
@@ -249,8 +251,8 @@ section! {
 section! {
     /// `[archive]`: see [Disk space](../runbook.md#disk-space).
     Archive {
-        /// An existing directory for what nodes no longer keep on their own disk. Without it a logger's
-        /// archive stays beside its log, and what the next four keys limit is deleted.
+        /// An existing directory to which nodes move old files. Without it, a logger's archive stays beside
+        /// its log, and files older than `feed`, `history`, `postings` or `reports` allows are deleted.
         directory: Option<PathBuf>,
         /// How long publishers keep their feed and candles, as in `"30d"` (2d or more).
         feed: Kept = "all",
@@ -269,7 +271,7 @@ section! {
         /// Where the leading supervisor keeps a backup: a directory that all supervisors' hosts have mounted,
         /// or `"s3://bucket/folder"`.
         to: Option<String>,
-        /// The time between two runs: 1s or more.
+        /// The interval between backups: 1s or more.
         every: Duration = "15min",
     }
 }
@@ -293,11 +295,12 @@ section! {
     /// `[engine]`: the numbers, except `levels`, are the [limits](../configuration.md#limits-of-the-exchange)
     /// of a new exchange.
     Engine {
-        /// With `"echo"` the hot engine's successor publishes too: a failure leaves no gap, every event is
-        /// sent twice, and clients can get the reports of a faulty successor. With `"muted"` it publishes
+        /// What the hot engine's successor publishes. With `"echo"`, every event: a failover leaves no gap,
+        /// but events are sent twice, and clients can get the reports of a faulty successor. With `"muted"`,
         /// nothing.
         standby: Standby = "echo",
-        /// While two engines differ, gateways `"halt"` new orders and replaces, or `"follow"` the hot engine.
+        /// What gateways do while two engines' results differ: `"halt"` rejects new orders and replaces;
+        /// `"follow"` trusts the hot engine.
         divergence: Divergence = "halt",
         /// Instrument numbers are below this. At most 65,536.
         instruments: u32 = 4_096,
@@ -305,9 +308,10 @@ section! {
         sessions: u32 = 4_096,
         /// Orders that can be open at the same time, in all books. At most 8,388,608.
         resting_orders: u32 = 262_144,
-        /// Price levels with reserved memory, in all books. It rejects nothing.
+        /// Price levels for which memory is preallocated, in all books. Exceeding it rejects no order.
         levels: u32 = 131_072,
-        /// Client order ids that engines remember, and as many ids of ledger requests. At most 268,435,456.
+        /// How many client order ids engines remember to detect duplicates. They remember as many ids of
+        /// ledger requests. At most 268,435,456.
         names: u32 = 2_097_152,
         /// Participant numbers are below this. At most 1,048,576.
         participants: u32 = 4_096,
@@ -315,9 +319,10 @@ section! {
         accounts: u32 = 4_096,
         /// Currency numbers are below this. At most 256.
         currencies: u32 = 16,
-        /// Pairs of an account and an instrument. At most 16,777,216.
+        /// How many positions the exchange can track, one for each pair of account and instrument in use. At
+        /// most 16,777,216.
         holdings: u32 = 65_536,
-        /// The last trades of a day that can be busted or corrected. At most 67,108,864.
+        /// How many of the day's latest trades can still be busted or corrected. At most 67,108,864.
         trades: u32 = 262_144,
     }
 }
@@ -326,57 +331,59 @@ section! {
     Fix {
         /// The exchange's CompID, which is the clients' TargetCompID (56).
         comp_id: String = "LOCKSTEP",
-        /// The lowest HeartBtInt (108).
+        /// The lowest HeartBtInt (108) that a client may request.
         heartbeat_min: Duration = "1s",
-        /// The highest one.
+        /// The highest HeartBtInt (108) that a client may request.
         heartbeat_max: Duration = "300s",
         /// How long a connection may stay without an accepted Logon.
         logon_timeout: Duration = "10s",
         /// The same as `reset = "logon"`.
         reset_on_logon: bool = false,
-        /// For sessions without their own: see `[[session]]`.
+        /// The default for `reset` in `[[session]]`.
         reset: Option<Reset>,
-        /// Likewise.
+        /// The default for `start` in `[[session]]`.
         start: Option<TimeOfDay>,
-        /// Likewise.
+        /// The default for `end` in `[[session]]`.
         end: Option<TimeOfDay>,
-        /// Likewise.
+        /// The default for `zone` in `[[session]]`.
         zone: Option<ZoneName>,
-        /// Likewise.
+        /// The default for `weekdays` in `[[session]]`.
         weekdays: Option<Vec<Day>>,
-        /// Likewise.
+        /// The default for `start_day` in `[[session]]`.
         start_day: Option<Day>,
-        /// Likewise.
+        /// The default for `end_day` in `[[session]]`.
         end_day: Option<Day>,
         /// Messages of a session that are kept in memory for resends. Older reports are resent from the log.
         resend_messages: usize = 65_536,
-        /// The same in bytes.
+        /// The most bytes of a session's messages that are kept in memory for resends.
         resend_bytes: Size = "32MiB",
-        /// By default one for each session, and 1,024 more. A gateway raises its limit of open files as far
-        /// as it may.
+        /// The most connections to a gateway. By default the number of sessions plus 1,024. A gateway raises
+        /// its limit of open files as far as it may.
         max_connections: Option<usize>,
-        /// Messages a second of one session. Above it, all but cancels are rejected. 0 is no limit.
+        /// The most messages per second from one session. Above it, all but cancels are rejected. 0 is no
+        /// limit.
         max_rate: u32 = 10_000,
-        /// Above this rate the session is logged out. It is at least `max_rate`, and 0 if that is 0.
+        /// A session that sends more messages per second is logged out. It is at least `max_rate`, and 0 if
+        /// `max_rate` is 0.
         hard_rate: u32 = 50_000,
         /// Unanswered requests of one session. Above it, new orders are rejected. 0 is no limit.
         max_in_flight: u32 = 4_096,
-        /// Connections from one address, or one /64 network of IPv6. By default there is no limit.
+        /// The most connections from one address, or one /64 network of IPv6. By default there is no limit.
         max_per_address: Option<usize>,
         /// Load balancers before the gateways, as in `["10.0.3.0/24"]`. Their connections must begin with a
         /// header of the PROXY protocol, version 1 or 2, whose address then counts as the client's.
         proxies: Proxies,
-        /// Connections without an accepted Logon.
+        /// The most connections that have not yet logged on.
         max_strangers: usize = 256,
         /// The longest Logon: 512B to 1MiB.
         max_logon: Size = "4KiB",
-        /// What a connection may send before its Logon is accepted: at most 16MiB.
+        /// How many bytes a connection may send before its Logon is accepted: at most 16MiB.
         max_before_logon: Size = "64KiB",
-        /// What may wait for a slow client before it is logged out: 64KiB or more.
+        /// How many bytes may queue up for a slow client before it is logged out: 64KiB or more.
         max_unsent: Size = "16MiB",
-        /// Wrong passwords in a row for one CompID from one address. 0 is no limit.
+        /// Consecutive wrong passwords after which a CompID is locked out from that address. 0 is no limit.
         failed_logons: u32 = 5,
-        /// The time after which one more attempt is allowed: 1s to 1h.
+        /// How long a client locked out by `failed_logons` waits for each further attempt: 1s to 1h.
         failed_logon_wait: Duration = "30s",
         /// The file with the clients' passwords. Without it no client needs one.
         credentials: Option<PathBuf>,
@@ -387,18 +394,19 @@ section! {
 section! {
     /// `[ids]`: each gateway's index of used ids.
     Ids {
-        /// The most memory for the filters of client order ids (1MiB or more), and as much for those of the
-        /// ledger. An id takes 1.5 bytes, one of the ledger 3, so the default suffices for a billion orders.
-        /// With less, more requests read the disk. A change applies to new files.
+        /// The most memory for the filters that spare duplicate checks a disk read: 1MiB or more. Client
+        /// order ids (1.5 bytes each) and ledger request ids (3 bytes each) both get this much, so the
+        /// default suffices for a billion orders. A change applies to new index files.
         memory: Size = "2GiB",
     }
 }
 section! {
     /// `[reports]`: see [Reports](../reports.md).
     Reports {
-        /// A directory, within the node's own if it is relative; or a bucket, as in `"s3://bucket/folder"`.
+        /// Where reports are written: a directory (a relative path starts at the node's own), or a bucket, as
+        /// in `"s3://bucket/folder"`.
         store: String = "reports",
-        /// Rows of the files that are written together: 100 to 10000000.
+        /// How many rows a reporter collects before it writes a set of files: 100 to 10000000.
         rows: usize = 200_000,
         /// The longest delay before a record is written: 100ms to 1h.
         every: Duration = "10s",
@@ -407,32 +415,33 @@ section! {
 section! {
     /// `[web]`: web nodes. For IPv6, an address is a /64 network.
     Web {
-        /// Connections at each listener of a node, including WebSockets.
+        /// The most connections at each listener of a node, including WebSockets.
         max_connections: usize = 20_000,
-        /// Connections from one address.
+        /// The most connections from one address.
         max_per_address: usize = 1_000,
-        /// Requests a second without a key from one address, and as many subscriptions. They may come in one
-        /// burst.
+        /// The most requests per second without an API key from one address, and as many subscriptions. They
+        /// may come in one burst.
         max_rate: u32 = 200,
-        /// The same with one key.
+        /// The most requests per second with one API key, and as many subscriptions.
         max_key_rate: u32 = 1_000,
-        /// The same with all keys of a customer together, from rules 7. By default twice `max_key_rate`.
+        /// The rate limit for all API keys of a customer together, since [rules
+        /// version](../rules-versions.md) 7. By default twice `max_key_rate`.
         max_customer_rate: Option<u32>,
         /// Threads of a web node for orders and transfers, 1 to 64. By default half of the cores that it may
         /// use, and at most 4.
         threads: Option<usize>,
         /// Blocked addresses, as in `["10.1.2.3", "2001:db8::7"]`.
         block: Vec<IpAddr>,
-        /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the last other address in
-        /// `X-Forwarded-For` counts as the client's.
+        /// Load balancers, as in `["10.0.3.0/24"]`. For their requests, the client is the last address in
+        /// `X-Forwarded-For` that is not in this list.
         proxies: Proxies,
         /// Origins whose pages may use the API, as in `["https://desk.example"]`.
         origins: Vec<String>,
-        /// As `[fix.tls]`. Web nodes then accept only TLS.
+        /// A table with the same keys as `[fix.tls]`. With it, web nodes accept only TLS.
         tls: Option<Spanned<Tls>>,
         /// The authority of the gateways' certificates, for TLS between web nodes and gateways.
         gateway_ca: Option<PathBuf>,
-        /// The name in those certificates, if it is not the address.
+        /// The name in the gateways' certificates, if it is not their address.
         gateway_name: Option<String>,
         /// The file with the receivers of [webhooks](../wallet.md#webhooks).
         webhooks: Option<PathBuf>,
@@ -451,7 +460,7 @@ section! {
         duplicate: Share = "0%",
         /// Datagrams that are held back until the next one has arrived.
         reorder: Share = "0%",
-        /// Each receiver derives its own seed from it.
+        /// The random seed, from which each receiver derives its own.
         seed: u64 = 1,
     }
 }
@@ -488,14 +497,14 @@ impl Transport {
     }
 }
 
-/// `[streams]`: a multicast group and port for each, as in `"239.255.42.1:31001"`, that nothing else in the
-/// network uses.
+/// `[streams]`: each stream needs a multicast group and port that nothing else in the network uses, as in
+/// `"239.255.42.1:31001"`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Streams {
-    /// Stamped commands.
+    /// Commands, in the order that the sequencer gave them.
     pub(crate) sequenced: Spanned<SocketAddrV4>,
-    /// What the engines made of them.
+    /// The events that engines produce by executing commands.
     pub(crate) events: Spanned<SocketAddrV4>,
     /// The loggers' acknowledgements.
     pub(crate) acks: Spanned<SocketAddrV4>,
@@ -513,11 +522,12 @@ pub(crate) struct Streams {
 pub(crate) struct Tls {
     /// The server's certificate, then those that lead to its authority.
     pub(crate) certificate: PathBuf,
-    /// Its private key.
+    /// The private key of `certificate`.
     pub(crate) key: PathBuf,
     /// The authorities of client certificates. Without it none is requested.
     pub(crate) client_ca: Option<PathBuf>,
-    /// `"required"`, the default with `client_ca`, or `"optional"`.
+    /// Whether clients must present a certificate: `"required"`, the default with `client_ca`, or
+    /// `"optional"`.
     pub(crate) client_certificate: Option<ClientCertificate>,
 }
 
@@ -539,13 +549,13 @@ pub(crate) enum ClientCertificate {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Relay {
-    /// The other site. A name is looked up for each connection.
+    /// The other site's host and port. A host name is resolved again for each connection.
     pub(crate) to: HostPort,
     /// The name in the other site's certificate.
     pub(crate) name: String,
     /// This site's certificate.
     pub(crate) certificate: PathBuf,
-    /// Its private key.
+    /// The private key of `certificate`.
     pub(crate) key: PathBuf,
     /// The authority of both sites' certificates.
     pub(crate) authority: PathBuf,
@@ -564,10 +574,10 @@ pub(crate) struct Node {
     pub(crate) role: Role,
     /// Where other nodes reach it.
     pub(crate) address: HostPort,
-    /// In place of `network.listen`.
+    /// Overrides `network.listen` for this node.
     pub(crate) listen: Option<Ipv4Addr>,
-    /// Engines, required: `"hot"` for exactly one, `"warm"` for the others. The hot one is named first,
-    /// unless another one shares a process with the leading sequencer.
+    /// Engines, required: `"hot"` for exactly one, `"warm"` for the others. Supervisors start with the
+    /// `"hot"` engine, unless another engine shares a process with the leading sequencer.
     pub(crate) mode: Option<EngineMode>,
     /// Sequencers, required: where gateways send commands.
     pub(crate) commands: Option<HostPort>,
@@ -577,11 +587,11 @@ pub(crate) struct Node {
     /// For a service, write `clients`.
     #[serde(alias = "clients")]
     pub(crate) fix: Option<HostPort>,
-    /// Gateways: the same with TLS. A gateway needs at least one of the two.
+    /// Gateways: where clients connect with TLS. A gateway needs `fix`, `fix_tls` or both.
     pub(crate) fix_tls: Option<HostPort>,
-    /// Publishers, required: the group for the market order by order.
+    /// Publishers, required: the multicast group of the order-by-order feed.
     pub(crate) feed: Option<SocketAddrV4>,
-    /// Publishers: the group for the best levels of each book.
+    /// Publishers: the multicast group for the best price levels of each book.
     pub(crate) depth: Option<SocketAddrV4>,
     /// Publishers without multicast: the IPv4 addresses that get `feed` and `depth`, at the ports of these
     /// groups.
@@ -593,11 +603,12 @@ pub(crate) struct Node {
     pub(crate) feed_format: Option<super::FeedFormat>,
     /// Publishers: where clients connect for market data over FIX.
     pub(crate) market_fix: Option<HostPort>,
-    /// Publishers: the same with TLS.
+    /// Publishers: where clients connect for market data over FIX with TLS.
     pub(crate) market_fix_tls: Option<HostPort>,
-    /// Web nodes: the public market data and the page.
+    /// Web nodes: the address that serves public market data and the web page.
     pub(crate) http: Option<HostPort>,
-    /// Web nodes: the same, and everything that needs a key. A web node needs at least one of the two.
+    /// Web nodes: the address that serves requests with an API key, and all that `http` serves. A web node
+    /// needs `http`, `api` or both.
     pub(crate) api: Option<HostPort>,
     /// Web nodes: the operators' page and its API.
     pub(crate) admin: Option<HostPort>,
@@ -605,12 +616,13 @@ pub(crate) struct Node {
     pub(crate) keys: Option<PathBuf>,
     /// Where it serves `/metrics`, `/healthz` and `/readyz`.
     pub(crate) metrics: Option<HostPort>,
-    /// The cores of its threads, the most important first. An engine's are matching, then receiving.
+    /// The CPU cores to pin the node's threads to, the most important thread first. For an engine: matching,
+    /// then receiving.
     #[serde(default)]
     pub(crate) pin: Vec<usize>,
-    /// In place of `threads.idle`.
+    /// Overrides `threads.idle` for this node.
     pub(crate) idle: Option<IdleStrategy>,
-    /// In place of `threads.priority`.
+    /// Overrides `threads.priority` for this node.
     pub(crate) priority: Option<u8>,
 }
 
@@ -630,7 +642,7 @@ pub(crate) struct Process {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Operator {
-    /// As the log records it: up to 16 ASCII characters.
+    /// The operator's name in the log: up to 16 ASCII characters.
     pub(crate) name: String,
     /// The public key that `lockstep operator` prints.
     pub(crate) key: String,

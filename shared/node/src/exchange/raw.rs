@@ -14,8 +14,8 @@ pub(crate) struct Currency {
     pub(crate) id: u16,
     /// Up to 8 characters, as in `"USD"`.
     pub(crate) code: String,
-    /// 0 to 18: at least `price_decimals` plus `quantity_decimals` of its instruments, and at most 12 more.
-    /// The largest amount is 2^100 units.
+    /// Decimal places of amounts, 0 to 18. For each instrument in this currency, it must be 0 to 12 above the
+    /// sum of `price_decimals` and `quantity_decimals`. The largest amount is 2^100 units.
     pub(crate) decimals: u8,
 }
 
@@ -27,11 +27,12 @@ pub(crate) struct Participant {
     pub(crate) id: u32,
     /// Unique, up to 16 characters.
     pub(crate) name: String,
-    /// By default true. With false it can log on, and trades once an operator has verified it.
+    /// By default true. With false the participant can log on, but cannot trade until an operator verifies
+    /// it.
     #[serde(default = "yes")]
     pub(crate) verified: bool,
-    /// For orders that name none: `allow` (default), `cancel-newest`, `cancel-oldest`, `cancel-both` or
-    /// `decrement`.
+    /// Self-trade prevention for orders that specify none: `allow` (default), `cancel-newest`,
+    /// `cancel-oldest`, `cancel-both` or `decrement`.
     #[serde(default)]
     pub(crate) self_trade: SelfTrade,
 }
@@ -42,7 +43,7 @@ pub(crate) struct Participant {
 pub(crate) struct Account {
     /// Unique, from 1.
     pub(crate) id: u32,
-    /// Its owner.
+    /// The id of the participant that owns the account.
     pub(crate) participant: u32,
     /// Opening balances, as in `[{ currency = "USD", amount = "1000.00" }]`.
     #[serde(default)]
@@ -53,9 +54,9 @@ pub(crate) struct Account {
     /// See `[[account.limits]]`.
     #[serde(default)]
     pub(crate) limits: Vec<Spanned<Limits>>,
-    /// As in `[{ symbol = "AMZN", may = "trade" }, { may = "close-only"
-    /// }]`. `may` is `trade` (default), `close-only` or `nothing`. An entry without a symbol applies to all
-    /// other instruments.
+    /// What the account may trade, as in `[{ symbol = "AMZN", may = "trade" }, { may = "close-only" }]`.
+    /// `may` is `trade` (default), `close-only` or `nothing`. An entry without a symbol applies to all other
+    /// instruments.
     #[serde(default)]
     pub(crate) permissions: Vec<Spanned<Permitted>>,
 }
@@ -85,18 +86,18 @@ pub(crate) struct ShareDeposit {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Limits {
-    /// Without it, the entry applies to all instruments without one of their own, with quantities in each
-    /// one's smallest unit.
+    /// The instrument to limit. An entry without a symbol covers all instruments that have no entry, and its
+    /// quantities are in each instrument's smallest unit.
     pub(crate) symbol: Option<String>,
-    /// Of `order_value`, in an entry without a symbol.
+    /// The currency of `order_value`, in an entry without a symbol.
     pub(crate) currency: Option<String>,
-    /// The largest order.
+    /// The largest quantity of one order.
     pub(crate) order_qty: Option<Quantity>,
-    /// Its largest value.
+    /// The largest value of one order.
     pub(crate) order_value: Option<String>,
-    /// The largest position, with open orders.
+    /// The largest position, counting open orders.
     pub(crate) position: Option<Quantity>,
-    /// The most that it trades in a day, with open orders.
+    /// The largest quantity that the account may trade in a day, counting open orders.
     pub(crate) day_volume: Option<Quantity>,
     /// The most open orders.
     #[serde(default)]
@@ -114,39 +115,40 @@ pub(crate) struct Session {
     /// `"FIX.4.4"` (default) or `"FIX.4.2"`.
     #[serde(default)]
     pub(crate) version: Version,
-    /// Its owner. Without one it can trade only instruments without checks.
+    /// The id of the participant that owns the session. Without one, the session can trade only instruments
+    /// with `checks = "none"`.
     pub(crate) participant: Option<u32>,
     /// Defines this many sessions with consecutive ids. `#` in `comp_id` stands for the id.
     pub(crate) count: Option<u32>,
-    /// In place of `fix.max_rate`.
+    /// Overrides `fix.max_rate` for this session.
     pub(crate) max_rate: Option<u32>,
-    /// In place of `fix.hard_rate`.
+    /// Overrides `fix.hard_rate` for this session.
     pub(crate) hard_rate: Option<u32>,
-    /// In place of `fix.max_in_flight`.
+    /// Overrides `fix.max_in_flight` for this session.
     pub(crate) max_in_flight: Option<u32>,
-    /// Unless the Logon says otherwise, its orders are cancelled when it is `"disconnected"`, `"logged-out"`,
-    /// `"gone"` (either) or `"never"` (default).
+    /// When the session's orders are cancelled, unless its Logon says otherwise: `"disconnected"`,
+    /// `"logged-out"`, `"gone"` (either) or `"never"` (default).
     #[serde(default)]
     pub(crate) cancel_when: CancelWhen,
-    /// The time that it has to come back before that: at most 60s.
+    /// How long the client has to log on again before `cancel_when` cancels its orders: at most 60s.
     pub(crate) cancel_after: Option<Duration>,
     /// Makes it a drop copy session, as in `{ participants = [1], accounts = [1], sessions = ["CLIENT1"] }`.
-    /// Each source can have 16 readers.
+    /// Each participant, account or session can be copied to 16 sessions.
     pub(crate) drop_copy: Option<DropCopy>,
     /// When sequence numbers restart at 1: `"never"` (default), `"daily"`, `"weekly"` or `"logon"`. See
     /// [Session days](../../guides/trading-day.md#session-days).
     pub(crate) reset: Option<Reset>,
     /// The client can log on from this time on, as in `"08:00"`.
     pub(crate) start: Option<TimeOfDay>,
-    /// The client is logged out. By default the next day begins here.
+    /// The time at which the client is logged out. By default, when the next session day begins.
     pub(crate) end: Option<TimeOfDay>,
-    /// The time zone. By default the calendar's, or UTC.
+    /// The time zone of `start` and `end`. By default the calendar's, or UTC.
     pub(crate) zone: Option<ZoneName>,
     /// The days on which a session day begins. By default all.
     pub(crate) weekdays: Option<Vec<Day>>,
     /// The first day of a weekly session, as in `"sunday"`.
     pub(crate) start_day: Option<Day>,
-    /// Its last day. Without it the session ends when the next one begins.
+    /// The last day of a weekly session. Without it the session ends when the next one begins.
     pub(crate) end_day: Option<Day>,
 }
 
@@ -193,9 +195,9 @@ has_schedule!(Fix, Session);
 pub(crate) struct Calendar {
     /// The IANA time zone of all its times.
     pub(crate) zone: ZoneName,
-    /// By default Monday to Friday.
+    /// The days with trading. By default Monday to Friday.
     pub(crate) weekdays: Option<Vec<Day>>,
-    /// Orders are accepted, and not matched.
+    /// From this time, orders are accepted but not matched.
     pub(crate) pre_open: Option<TimeOfDay>,
     /// The opening auction begins.
     pub(crate) opening_auction: Option<TimeOfDay>,
@@ -210,8 +212,8 @@ pub(crate) struct Calendar {
     /// Dates without trading.
     #[serde(default)]
     pub(crate) holidays: Vec<CalendarDate>,
-    /// As in `[{ date = "2026-12-24", close = "13:00" }]`, with any of the times above. The closing auction
-    /// and the end of the day move with the close.
+    /// Dates with other hours, as in `[{ date = "2026-12-24", close = "13:00" }]`. An entry can set any of
+    /// the calendar's times. The closing auction and the end of the day move with the close.
     #[serde(default)]
     pub(crate) half_days: Vec<Spanned<HalfDay>>,
 }
@@ -328,18 +330,19 @@ pub(crate) struct Instrument {
     pub(crate) id: u32,
     /// Up to 16 characters.
     pub(crate) symbol: String,
-    /// With 4, a price unit is 0.0001. At most 12.
+    /// Decimal places of prices, at most 12. With 4, a price unit is 0.0001.
     pub(crate) price_decimals: u8,
-    /// In price units.
+    /// The tick size, in price units: 100 is 0.01 if `price_decimals` is 4.
     pub(crate) tick: i64,
-    /// With 4, the smallest quantity is 0.0001. At most 12, by default 0.
+    /// Decimal places of quantities: at most 12, by default 0. With 4, the smallest quantity is 0.0001.
     #[serde(default)]
     pub(crate) quantity_decimals: u8,
     /// Quantities are multiples of this. Write a fraction as a string. By default the smallest unit.
     pub(crate) lot: Option<Quantity>,
-    /// The code of the currency that pays.
+    /// The code of the currency in which trades are paid.
     pub(crate) currency: Option<String>,
-    /// `none` (default); `risk` for limits; `funds` for limits, money and shares, which needs a currency.
+    /// Pre-trade checks: `none` (default); `risk` checks account limits; `funds` also checks money and
+    /// shares, and needs a `currency`.
     #[serde(default)]
     pub(crate) checks: Checks,
     /// `price-time` (default), `lead-market-maker` or `pro-rata`.
@@ -347,7 +350,7 @@ pub(crate) struct Instrument {
     pub(crate) algorithm: Algorithm,
     /// The participant that is lead market maker.
     pub(crate) lead: Option<u32>,
-    /// Its share, in percent.
+    /// The lead market maker's allocation, in percent.
     #[serde(default)]
     pub(crate) lead_share: u8,
     /// `closed`, `pre-open`, `opening-auction`, `continuous`, `closing-auction` or `halted`. By default the
@@ -358,35 +361,37 @@ pub(crate) struct Instrument {
     pub(crate) test: bool,
     /// The lowest price of an order.
     pub(crate) band_low: Option<String>,
-    /// The highest one.
+    /// The highest price of an order.
     pub(crate) band_high: Option<String>,
     /// How far from the reference price an order may be priced.
     pub(crate) collar: Option<String>,
     /// The reference price until the first trade.
     pub(crate) reference: Option<String>,
-    /// A trade further from the last auction price, as in `"10%"`, starts an auction instead.
+    /// How far from the last auction price a trade may be, as in `"10%"`. Beyond that, a volatility auction
+    /// starts instead.
     pub(crate) static_corridor: Option<String>,
-    /// The same around the reference price.
+    /// How far from the reference price a trade may be. Beyond that, a volatility auction starts instead.
     pub(crate) dynamic_corridor: Option<String>,
-    /// The call of that auction. By default 2min.
+    /// How long a volatility auction collects orders. By default 2min.
     pub(crate) interruption: Option<Duration>,
-    /// A call is extended if its price is further from the reference price.
+    /// An auction is extended if its price is further than this from the reference price.
     pub(crate) auction_corridor: Option<String>,
-    /// By how much, also if market orders would stay unfilled.
+    /// How long an auction is extended if its price is outside `auction_corridor`, or market orders would
+    /// stay unfilled.
     pub(crate) extension: Option<Duration>,
-    /// The most extensions. By default 1.
+    /// How many times an auction can be extended. By default 1.
     pub(crate) extensions: Option<u8>,
-    /// A call ends at a random moment within this time.
+    /// An auction's call phase ends at a random moment within this time.
     pub(crate) random_end: Option<Duration>,
-    /// In millionths of a fill's value. Below zero it is a rebate.
+    /// The maker's fee, in millionths of a fill's value. Below zero it is a rebate.
     #[serde(default)]
     pub(crate) maker_fee_ppm: i32,
-    /// Likewise, from 0 to 1000000.
+    /// The taker's fee, in millionths of a fill's value: 0 to 1000000.
     #[serde(default)]
     pub(crate) taker_fee_ppm: u32,
     /// The currency that a buyer receives in place of shares. It needs `checks = "funds"`.
     pub(crate) base: Option<String>,
-    /// Other ticks from these prices on, as in `[{ from = "1000.00", tick = 500 }]`.
+    /// Tick sizes that replace `tick` from a given price upwards, as in `[{ from = "1000.00", tick = 500 }]`.
     #[serde(default)]
     pub(crate) ticks: Vec<TickBand>,
     /// Tiers 1 to 15 for `lockstep fee-tier`, as in `[{ maker_fee_ppm = -10, taker_fee_ppm = 30 }]`.

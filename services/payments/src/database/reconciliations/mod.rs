@@ -174,8 +174,9 @@ impl Run {
     }
 }
 
-/// The oldest step that can be processed: its run either committed, or lost the race for its number and is to
-/// be discarded.
+/// Returns the oldest redo-log step whose reconciliation number has been committed. Concurrent runs can store
+/// steps under the same number, but only one commits. The caller applies the step if `run_id` equals
+/// `committed_run`, and discards it otherwise.
 fn next_step(connection: &mut Connection) -> Result<Option<Row>, DatabaseError> {
     connection.query_one(
         "SELECT s.reconciliation_number, s.run_id, s.step_number, r.run_id AS committed_run, r.reconciled_at FROM reconciliation_step s

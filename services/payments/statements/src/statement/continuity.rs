@@ -247,7 +247,8 @@ fn in_sequence(mut statements: Vec<&Summary>) -> Vec<&Summary> {
     sequence
 }
 
-/// Splits a sequence wherever no statement overlaps a later one.
+/// Splits ordered bank statements into consecutive groups, keeping overlapping statements together. If A
+/// overlaps B, B overlaps C and D overlaps none, the groups are `[A, B, C]` and `[D]`.
 fn overlapping_groups<'s, 'a>(sequence: &'s [&'a Summary]) -> Vec<&'s [&'a Summary]> {
     let mut groups = Vec::new();
     let (mut start, mut end, mut chain_end) = (0, 0, 0);

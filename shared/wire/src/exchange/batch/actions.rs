@@ -141,8 +141,8 @@ bodies! {
         account: AccountName,
         /// The currency.
         currency: CurrencyId,
-        /// Debits may not take the available balance below this. A negative value is a credit limit;
-        /// [`NO_LOWEST`] selects the default.
+        /// Debits may not take the available balance below this, except those that a cross-cluster repair
+        /// rebooks. A negative value is a credit limit; [`NO_LOWEST`] selects the default.
         lowest: Money,
         /// No transfer takes the whole balance above this. [`NO_HIGHEST`] for no limit.
         highest: Money,

@@ -308,6 +308,11 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.pending_ack.get_or_insert_default().clone()
     }
 
+    /// Makes the next cycle read the event stream, which does not wake the logger.
+    pub(crate) fn schedule_event_read(&mut self) {
+        self.events.iter_mut().for_each(EventJournal::schedule_read);
+    }
+
     /// The last position whose acknowledgement was offered to the syncing thread.
     pub(crate) fn offered(&self) -> Position {
         self.offered
@@ -434,7 +439,7 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
     }
 
     fn handle_leading(&mut self, now: Nanos, from: NodeId, leading: &LeaderHeartbeat) -> anyhow::Result<()> {
-        self.events.iter_mut().for_each(EventJournal::schedule_read);
+        self.schedule_event_read();
         let listen = self.frames.handle_leading(leading);
         if self.frames.promise() != (Promise { epoch: leading.epoch, nonce: leading.nonce }) {
             self.rival.handle_heartbeat(now, leading);
@@ -674,6 +679,8 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
         work += self.send_heartbeat(now);
         if self.status_publisher.is_due(now) {
             self.status_publisher.publish(now, self.status());
+            // A lagging engine can publish committed events while no leader sends heartbeats.
+            self.schedule_event_read();
             work += 1;
         }
         Ok(work)

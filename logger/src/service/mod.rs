@@ -251,7 +251,11 @@ impl Service for LoggerService {
     /// whole cluster is stopped, the sequencer stops first, so no node may be able to resend them after the
     /// restart.
     fn finish(&mut self, now: Nanos) -> anyhow::Result<bool> {
-        let until = *self.drain_until.get_or_insert(now.saturating_add(DRAIN_TIMEOUT));
+        self.node.schedule_event_read();
+        let Some(until) = self.drain_until else {
+            self.drain_until = Some(now.saturating_add(DRAIN_TIMEOUT));
+            return Ok(false);
+        };
         let missing = self.node.lag();
         if self.last_work == 0 && missing == 0 {
             return Ok(true);

@@ -218,6 +218,8 @@ impl ThreadPair {
 
     /// Drives the services until the other thread has taken them over.
     fn drive(&self, mut driver: Box<Driver>) {
+        // Begin a new cycle, so that no socket counts as drained from the last time that this thread drove.
+        driver.idle.clear_wakeups();
         loop {
             let now = self.clock.now();
             if driver.idle.waker().take() {
@@ -291,7 +293,11 @@ impl ThreadPair {
                     let member = Member { node, order, may_block, abort, running, waker, due: now };
                     driver.members.push(Some(Box::new(member)));
                 }
-                Arrival::Back(member, None) => driver.members.push(Some(member)),
+                Arrival::Back(member, None) => {
+                    // The blocked cycle may have consumed a readiness event without reading the socket.
+                    member.running.descriptors().into_iter().for_each(bus::readiness::watch);
+                    driver.members.push(Some(member));
+                }
                 Arrival::Back(member, Some(result)) => self.end(driver, *member, result),
             }
         }

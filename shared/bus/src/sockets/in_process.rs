@@ -267,6 +267,11 @@ impl Delivery {
     pub(crate) fn set_published_group(&self, group: Option<SocketAddr>) {
         if std::mem::replace(&mut lock(&self.mailbox.content).published_group, group) != group {
             count_change();
+            // A node on this thread may have relied on this publisher, and must now ask for other wake-ups.
+            let waker = lock(&self.mailbox.content).waker.clone();
+            for (_, mailbox) in waker.iter().flat_map(|waker| mailboxes_of(&waker.reader)) {
+                lock(&mailbox.content).waker.iter().for_each(Waker::wake);
+            }
         }
     }
 

@@ -134,6 +134,7 @@ fn a_refused_frame_stays_in_the_window_and_no_later_frame_overtakes_it() {
     f.room = 1;
     f.packet(0, 1..4);
     assert_eq!((f.got.as_slice(), f.gap.expected(), f.gap.lag()), (&[1][..], 2, 2));
+    assert_eq!(f.gap.next_deadline(), None, "waiting for the consumer needs no timer");
     assert_eq!(f.requests(10), [], "no frame is missing");
     assert_eq!(f.drain(11), 0);
     f.room = 5;
@@ -161,8 +162,8 @@ fn while_the_consumer_refuses_frames_no_more_are_requested_than_the_window_holds
     f.room = 0;
     f.packet(0, 1..2);
     f.gap.handle_heartbeat(Nanos(0), 1000);
-    assert_eq!(f.requests(10), [], "frames announced by the heartbeat may be requested later");
-    assert_eq!(f.requests(20), [(2, 7, 0)]);
+    assert_eq!(f.requests(9), [], "frames announced by the heartbeat may be requested later");
+    assert_eq!(f.requests(10), [(2, 7, 0)]);
     f.packet(30, 2..9);
     assert_eq!(f.requests(1000), []);
 }

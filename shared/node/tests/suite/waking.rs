@@ -141,7 +141,9 @@ fn other_processes_wake_no_reader_whose_thread_publishes_the_same_stream() {
     idle.idle(0, NOW, None).unwrap();
     assert_eq!((read(&mut member), read(&mut member)), (1, 0), "its own comes at once");
 
+    idle.waker().take();
     publisher.set_published_group(None);
+    assert!(idle.waker().take(), "the reader gets a cycle in which it notices");
     assert!(is_woken(&mut member), "it is muted");
     idle.idle(0, NOW, None).unwrap();
     assert_eq!(read(&mut member), 1, "the other copy has waited");

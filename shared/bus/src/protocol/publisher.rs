@@ -534,12 +534,12 @@ mod tests {
         }
         assert_eq!(p.next_number() - p.ring().oldest(), 64, "that was no burst");
         publish_all(&mut p, 1_000, b"x");
-        for now in 100..10_000 {
+        for now in 100..80_000 {
             publish_all(&mut p, 8, b"x");
             p.handle_request(peer, p.ring().oldest(), 1);
             cycle(&mut p, now);
         }
-        assert!(p.next_number() - p.ring().oldest() < 10_000);
+        assert!(p.next_number() - p.ring().oldest() < 70_000, "more than the limit and two chunks");
         assert_eq!(p.stats().overrun, 0);
     }
 

@@ -28,6 +28,12 @@ struct Cluster {
     transmitted: Vec<u8>,
 }
 
+fn with_checksum(event: &[u8]) -> Vec<u8> {
+    let mut event = event.to_vec();
+    wire::prelude::seal(&mut event);
+    event
+}
+
 impl Cluster {
     fn from_backup() -> Self {
         let mut cluster = Self {
@@ -49,7 +55,7 @@ impl Cluster {
     fn publish(&mut self, name: &str, count: usize) {
         for nth in 0..count {
             self.log.request(&mut self.publisher, format!("!{name}{nth}").as_bytes());
-            self.journal.extend(self.log.replica.events().map(<[u8]>::to_vec));
+            self.journal.extend(self.log.replica.events().map(with_checksum));
             self.published.push(format!("{name}{nth}"));
         }
     }
@@ -74,7 +80,7 @@ impl Cluster {
         call(&mut self.gateway, &mut |output: SessionOutput<'_>| match output {
             SessionOutput::Command(frame) => {
                 self.log.stamp(frame.to_vec()).unwrap();
-                self.journal.extend(self.log.replica.events().map(<[u8]>::to_vec));
+                self.journal.extend(self.log.replica.events().map(with_checksum));
             }
             SessionOutput::Transmit(_, bytes) => self.transmitted.extend_from_slice(bytes),
             SessionOutput::Fetch(range, _) => ranges.push(range),

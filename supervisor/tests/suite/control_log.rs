@@ -244,8 +244,7 @@ fn supervisors_without_a_key_replicate_records() {
 #[test]
 fn a_supervisor_without_the_right_key_is_refused_and_the_others_go_on() {
     for key in [None, Some(Key::new([8; 32]))] {
-        let mut cluster = Cluster::new(3);
-        cluster.start_all();
+        let mut cluster = Cluster::started(3);
         cluster.commit("founded by three");
         cluster.stop_all();
         std::fs::remove_file(cluster.members[2].file()).unwrap();

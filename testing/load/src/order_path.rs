@@ -174,7 +174,7 @@ struct Host<'a> {
 
 impl Host<'_> {
     /// Sends the commands of all requests that have arrived to the sequencer.
-    fn receive_requests(&mut self, now: Nanos) -> anyhow::Result<usize> {
+    fn receive_requests(&mut self, now: Nanos, idle: &mut Idle) -> anyhow::Result<usize> {
         let mut work = 0;
         self.batch.clear();
         for (index, slot) in self.sessions.iter_mut().enumerate() {
@@ -183,6 +183,7 @@ impl Host<'_> {
                 Ok(None) => continue,
                 Ok(Some(count @ 1..)) => *filled += count,
                 _ => {
+                    idle.unwatch(&[stream.as_raw_fd()]);
                     *slot = None;
                     continue;
                 }
@@ -335,14 +336,12 @@ pub(super) fn run(args: &HostArgs) -> anyhow::Result<()> {
             while let Some((stream, _)) = unless_blocked(listener.accept())? {
                 stream.set_nodelay(true)?;
                 stream.set_nonblocking(true)?;
-                // A descriptor of an earlier client may have had the same number.
-                idle.unwatch(&[stream.as_raw_fd()]);
                 idle.watch(&[stream.as_raw_fd()]);
                 let (input, replies) = (vec![0; READ_BUFFER], Replies::default());
                 host.sessions.push(Some(Session { stream, input, filled: 0, replies }));
             }
         }
-        let mut work = host.receive_requests(now)? + host.stamp()?;
+        let mut work = host.receive_requests(now, &mut idle)? + host.stamp()?;
         while host.follow()? {
             work += 1;
         }

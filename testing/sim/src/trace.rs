@@ -52,6 +52,7 @@ pub const INTERESTING: &[(&str, &str)] = &[
     ("power cut of a logger", ""),
     ("power cut of everything", ""),
     ("sync failed", ""),
+    ("acknowledgement withdrawn during its sync", ""),
     ("disk slow", ""),
     ("disk full", ""),
     ("clock jumped", ""),

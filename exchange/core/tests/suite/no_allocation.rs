@@ -169,5 +169,5 @@ fn levels_need_no_allocation_and_the_counter_notices_growth_beyond_the_reserved_
     assert_eq!(allocations(&mut venue, &frames), 0, "address space for them is reserved");
     let sweep = order(BOB, "sweep", Side::Buy, 10 * levels.unsigned_abs(), 5 * levels);
     let frames = [venue.log.stamp(GATEWAY, INCARNATION, &sweep)];
-    assert_eq!(allocations(&mut venue, &frames), 2, "the buffers of the sink doubled twice");
+    assert_eq!(allocations(&mut venue, &frames), 1, "the sink has moved to a larger allocation");
 }

@@ -113,10 +113,12 @@ impl Cluster {
         Self { members: members.collect(), clock: Clock::start(), _directory: directory }
     }
 
-    /// A cluster whose members are started.
+    /// A cluster whose members all vote. A new member applies records before it votes, and one that is stopped
+    /// in between must hear from its peers again after its restart.
     pub(crate) fn started(count: u16) -> Self {
         let mut cluster = Self::new(count);
         cluster.start_all();
+        cluster.until("all members vote", |members| members.iter().all(|member| member.log().is_voter()));
         cluster
     }
 

@@ -4,7 +4,7 @@
 //! A single thread handles promises, truncations and appends, which puts them in one order: after promising a
 //! new epoch, the logger cannot append or acknowledge a frame from an earlier leader. Each cycle sends its
 //! acknowledgement before doing any work on events or retransmissions, because clients are waiting for the
-//! commit.
+//! commit. With durability `synced`, the syncing thread sends it instead; see [`PendingAck`].
 //!
 //! The node reads no clock, starts no thread and opens no file. Streams, logs and the promise store are
 //! injected, so that the simulator can run the same code.

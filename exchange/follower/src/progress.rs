@@ -1,7 +1,10 @@
 //! Tracks a follower's progress, and bounds how stale its state is.
 //!
-//! The state is current if the follower recently reached the end of its logger's journal, and no logger has
-//! been reporting an unapplied event for too long. Both times are measured on this process's clock.
+//! A follower's state counts as up to date only if both of these hold, by this process's clock:
+//!
+//! - The follower has recently read to the end of the event journal of the logger that it follows.
+//! - No event that any logger has reported has stayed unapplied for too long. This condition catches a
+//!   follower whose own logger lags.
 
 use crate::EventPosition;
 use cluster::Status;

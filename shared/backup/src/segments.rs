@@ -29,7 +29,8 @@ pub(super) struct Damaged(String);
 pub struct Extent {
     /// The number of the first record.
     pub first: u64,
-    /// The number of the last record. An interrupted run may have stored later ones.
+    /// The number of the last record. A backup run that was interrupted may have stored later records, which
+    /// this extent does not include.
     pub last: u64,
 }
 

@@ -107,7 +107,8 @@ impl<R: Record> LogView<R> {
         self.has_gap().then_some(self.missing_until)
     }
 
-    /// Whether a rebuild will renumber the records, because the size of the gap before them is unknown. See
+    /// Whether the records' numbers are temporary. This node lacks an unknown number of earlier records, so
+    /// it will renumber the later ones once it has rebuilt those from the events. See
     /// [`History::begin_late`](super::History::begin_late).
     pub(crate) fn has_provisional_numbers(&self) -> bool {
         self.first == super::gaps::UNKNOWN_GAP

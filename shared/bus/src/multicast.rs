@@ -131,8 +131,8 @@ impl<S: Socket> MulticastPublication<S> {
         }
     }
 
-    /// Sets how lone datagrams to the group are bundled with other traffic. Multi-datagram batches are always
-    /// sent immediately.
+    /// Sets whether and how a single outgoing datagram for the group may be merged with this thread's other
+    /// short datagrams, to be sent as one. Batches of several datagrams are always sent immediately.
     pub fn set_bundling(&mut self, bundling: Option<Bundling>) {
         self.bundling = bundling;
     }
@@ -433,8 +433,9 @@ impl<S: Socket> MulticastSubscription<S> {
     }
 }
 
-/// Returns the engine that published a datagram's events. Continuation fragments have no event header and
-/// yield `None`; the checksum in the first fragment still covers them.
+/// Returns the engine that published a datagram's events. If an event is fragmented, only its first fragment
+/// has the header that names the engine, so the later ones yield `None`. They are still covered by the
+/// event's checksum, which is in that header.
 fn engine_of(datagram: &[u8]) -> Option<NodeId> {
     let speaker = mold::first_message(datagram)?.get(std::mem::offset_of!(EventHeader, speaker)..)?;
     Some(NodeId(u16::from_le_bytes(*speaker.first_chunk()?)))
@@ -466,8 +467,9 @@ impl<S: Socket> Subscription for MulticastSubscription<S> {
                     }
                     let kind = receiver.handle_shared(now, bytes, verdict, take);
                     let is_of_session = !matches!(kind, DatagramKind::Foreign | DatagramKind::Malformed);
-                    // Remember the sender for retransmit requests, unless we follow a single engine:
-                    // heartbeats do not identify their engine, so this packet could be from another one.
+                    // Remember the sender as the first choice for retransmit requests. Skip this if the
+                    // subscription accepts only one engine's events: heartbeats do not name their engine, so
+                    // this packet could be from a different engine.
                     if is_group && is_of_session && only_engine.is_none() {
                         *live_source = Some(from);
                     }

@@ -75,8 +75,9 @@ pub trait Publication {
     /// Mutes or unmutes the publication. While muted, it sends only requested retransmissions.
     fn set_muted(&mut self, muted: bool);
 
-    /// Sets the active rules version. Version 6 or later implies that all receivers support padded, bundled
-    /// and encrypted datagrams, so it enables those.
+    /// Sets the cluster's active rules version, which determines the datagram features that every receiver is
+    /// known to support. From version 6, datagrams may be padded, bundled (several sent as one) and
+    /// encrypted.
     fn set_rules(&mut self, _rules: Rules) {}
 
     /// Resends all frames from `number` on that are still retained.
@@ -244,7 +245,8 @@ pub trait Socket {
     /// See [`Publication::set_rules`].
     fn set_rules(&mut self, _rules: Rules) {}
 
-    /// Declares the group, if any, to which this socket currently publishes a complete stream. Used by
+    /// Declares the group, if any, to which this socket currently publishes every frame of a stream.
+    /// Subscribers on the same thread then need not wake up for other publishers' copies of that stream: see
     /// [`Socket::prefer_own_thread`].
     fn set_published_group(&mut self, _group: Option<SocketAddr>) {}
 
@@ -262,9 +264,9 @@ pub trait Socket {
     /// [`Self::schedule_read`].
     fn set_wakeups(&mut self, _enabled: bool) {}
 
-    /// Like `set_wakeups(true)`, for a group on which several publishers send the same stream. While one of
-    /// them runs on this thread, the redundant copies from other processes do not wake it. Call this in every
-    /// cycle.
+    /// Enables wake-ups like `set_wakeups(true)`, but for a group on which several publishers send the same
+    /// stream. While one of those publishers runs on the calling thread, the redundant copies from other
+    /// processes do not wake the thread. Call this in every duty cycle.
     fn prefer_own_thread(&mut self) {
         self.set_wakeups(true);
     }

@@ -13,8 +13,9 @@ use wire::MAX_FRAME_LEN;
 
 /// Payload of a UDP datagram in an Ethernet frame of 1,500 bytes, over IPv4.
 pub const DEFAULT_MAX_DATAGRAM: usize = 1_472;
-/// The lowest allowed `max_datagram`, in bytes. Any frame without attachments fits, so earlier releases never
-/// receive fragments.
+/// The lowest allowed `max_datagram`, in bytes. It fits any frame that has no attachments (optional extra
+/// fields). Such frames are therefore never fragmented, which matters because earlier releases cannot
+/// reassemble fragments.
 pub(crate) const MIN_MAX_DATAGRAM: usize = HEADER_LEN + BLOCK_HEADER_LEN + MAX_FRAME_LEN;
 /// The maximum number of datagrams in one batch (Linux `UDP_MAX_SEGMENTS`).
 pub const MAX_BATCH_SEGMENTS: usize = 64;
@@ -130,9 +131,10 @@ impl DatagramBatch {
             let long = if count == 0 && filled.next < until { lookup(filled.next) } else { None };
             let offset =
                 self.begun.filter(|(number, _)| *number == filled.next).map_or(0, |(_, offset)| offset);
-            // The sequence number may have been reused for a different frame since the last fragment, so
-            // check that the offset is in bounds. Receivers detect mixed fragments as corruption and request
-            // the frame again.
+            // `offset` is where the previous fragment of this frame ended. Since that fragment was sent, the
+            // sequence number may have been reused for a different frame, so check that the offset is in
+            // bounds. A receiver that combines fragments of both frames detects the result as corrupt and
+            // requests the frame again.
             let offset = if long.is_some_and(|frame| offset < frame.len()) { offset } else { 0 };
             if let Some(frame) = long {
                 len = limits.max_datagram.min(FRAGMENT_AT + frame.len() - offset);
@@ -210,7 +212,8 @@ fn frames_that_fit<'f>(
     (count, len)
 }
 
-// Bytes that were sent do not influence behaviour, so they do not count for equality.
+// Compare the buffered bytes only while the batch is waiting to be sent. Afterwards they cannot affect
+// behaviour.
 impl PartialEq for DatagramBatch {
     fn eq(&self, other: &Self) -> bool {
         self.begun == other.begun

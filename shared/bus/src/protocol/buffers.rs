@@ -74,7 +74,8 @@ impl FrameRing {
         number
     }
 
-    /// Evicts the oldest frame from its slot, copying it to the overflow buffer if that is open.
+    /// Evicts the oldest frame from its slot. While a burst is being retained for slow receivers, the frame
+    /// is first copied to the overflow buffer.
     #[inline]
     fn pass_oldest(&mut self) {
         if self.overflow.is_open() {
@@ -136,8 +137,9 @@ impl FrameRing {
         self.unreleased() >= self.slots.len() as u64
     }
 
-    /// Drops the frames from `next` on, so that the next frame has that number: numbers may be used again
-    /// with other content. If `next` lies outside of the frames held, the ring is empty afterwards.
+    /// Drops all frames numbered `next` or higher, and gives the next pushed frame the number `next`.
+    /// Sequence numbers can thus be reused for different frames. If `next` is outside the range of retained
+    /// frames, the ring is emptied.
     ///
     /// # Panics
     /// If `next` is 0.
@@ -208,7 +210,8 @@ impl FrameSlots {
 
     /// Maps frame `number` to slot 0. All slots must be empty, and no earlier frame may be stored afterwards.
     ///
-    /// A window that drains often then keeps reusing the same few slots, which stay in the CPU cache.
+    /// The receive window calls this whenever it starts to fill from empty. It thus reuses the same few
+    /// slots, which stay in the CPU cache.
     pub(crate) fn begin_at(&mut self, number: u64) {
         self.origin = number;
     }
@@ -298,7 +301,8 @@ impl FrameSlots {
     }
 
     fn frames(&self) -> impl Iterator<Item = &[u8]> {
-        // In the order of `number % slots`, so that equality does not depend on the origin.
+        // Iterate as if `origin` were 0, that is, in the order of `number % slots`. Two stores with the same
+        // frames then compare equal even if their origins differ.
         let (len, shift) = (self.lens.len(), (self.origin % self.lens.len() as u64) as usize);
         (0..len).map(move |slot| self.frame((slot + len - shift) % len))
     }

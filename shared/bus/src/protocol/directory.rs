@@ -51,7 +51,8 @@ struct Announcement {
     leaves: bool,
     nodes: Vec<NodeId>,
     memberships: Vec<Membership>,
-    /// Peers that run a node which another peer runs too.
+    /// The addresses of peer processes that claim the same node id as another peer. Listing them lets those
+    /// processes find each other, so that one exits.
     duplicates: Vec<SocketAddrV4>,
 }
 
@@ -203,7 +204,8 @@ impl Directory {
         Some(self.own.encode())
     }
 
-    /// The addresses to announce to: all known peers, plus any duplicate processes that they report.
+    /// The addresses to announce to: all known peers, plus any processes that a peer reports as running the
+    /// same node as another process.
     pub(crate) fn peers(&self) -> impl Iterator<Item = SocketAddrV4> {
         let listed = self.peers.values().flat_map(|peer| &peer.last.duplicates);
         self.peers.keys().chain(listed).copied().collect::<BTreeSet<_>>().into_iter()

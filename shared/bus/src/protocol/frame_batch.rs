@@ -74,7 +74,7 @@ impl<'a> FrameBatch<'a> {
         std::iter::from_fn(move || next.take().or_else(|| tail.next()))
     }
 
-    /// Offers one frame after the other, until one is refused. Returns the number of accepted ones.
+    /// Passes the frames to `take` in order, until it refuses one. Returns how many it accepted.
     #[inline]
     pub fn take_each(&self, mut take: impl FnMut(u64, &[u8]) -> Delivery) -> usize {
         let numbered = self.iter().zip(self.first..);
@@ -101,7 +101,7 @@ impl<'a> FrameBatch<'a> {
     }
 }
 
-/// Whether each frame follows the one before.
+/// Whether the frames form an unbroken hash chain, each continuing from the previous one.
 fn is_chained(mut frames: Blocks<'_>) -> bool {
     let mut previous = None;
     frames.all(|bytes| {

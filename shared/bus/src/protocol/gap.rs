@@ -77,8 +77,9 @@ pub struct GapRequest {
     pub first: u64,
     /// Number of frames.
     pub count: u16,
-    /// The number of unanswered attempts since the receiver was last caught up. A caller with several sources
-    /// asks source `attempt % sources`, which moves on from a silent source and sticks with a responsive one.
+    /// The number of unanswered attempts since the receiver was last caught up. A caller with several
+    /// retransmission sources should send the request to source `attempt % sources`. It then stays with a
+    /// source that responds, and moves to the next after a timeout.
     pub attempt: u32,
 }
 
@@ -339,10 +340,11 @@ impl GapRepair {
     /// Returns the next range of frames to request. Call it until it returns `None` after every packet,
     /// heartbeat and deadline.
     ///
-    /// A range is requested again only if none of its frames arrives for `retry_after_ns`. It stops at the
-    /// first buffered frame, and stays within the window unless it starts at the next expected frame.
-    /// Requests are pipelined while at most `max_request / 2` frames are outstanding, or up to a quarter of
-    /// the window if the lag exceeds the window.
+    /// A range is requested again only if none of its frames arrives for `retry_after_ns`. A range ends
+    /// before the first frame that is already buffered. It may extend beyond the receive window only if it
+    /// starts at the next expected frame. Requests are pipelined: a new one is issued as long as at most
+    /// `max_request / 2` requested frames are still missing. If the receiver lags by more than a whole
+    /// window, that limit rises to a quarter of the window.
     pub fn poll_request(&mut self, now: Nanos) -> Option<GapRequest> {
         if self.expected >= self.known_end {
             return None;
@@ -500,8 +502,9 @@ impl GapRepair {
         }
     }
 
-    /// Marks the request for frame `number` as answered although the consumer refused the frame. The source
-    /// is responsive, so the retry should not switch to another.
+    /// Marks the retransmit request that covers frame `number` as answered. Called when the frame arrived but
+    /// had to be dropped, because the consumer refused it and there is no receive window. The source did
+    /// respond, so the retry should go to the same source.
     fn mark_answered(&mut self, number: u64) {
         for request in &mut self.outstanding {
             request.is_answered |= number >= request.first && number < request.end;
@@ -528,7 +531,8 @@ impl GapRepair {
         }
     }
 
-    /// Removes requests that are answered or overdue; missing frames of the latter can be requested again.
+    /// Removes the retransmit requests that are fully answered or have timed out. Frames still missing from a
+    /// timed-out request can then be requested again.
     fn expire_requests(&mut self, now: Nanos) {
         let (expected, mut attempt) = (self.expected, self.attempt);
         self.outstanding.retain(|request| {
@@ -545,7 +549,8 @@ impl GapRepair {
         self.attempt = attempt;
     }
 
-    /// The first requestable range that is neither in the window nor requested.
+    /// The first range of missing frames that is past the reordering grace period and is not covered by an
+    /// outstanding request.
     fn next_unrequested(&self) -> Option<(u64, u64)> {
         let window_end = self.expected.saturating_add(self.config.window as u64);
         // Nothing to request if the window has no gaps and is only waiting for the consumer.

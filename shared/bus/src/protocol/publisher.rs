@@ -15,12 +15,14 @@ use crate::session::{SESSION_LEN, Session};
 use std::net::SocketAddr;
 use wire::Nanos;
 
-/// A cycle counts as a burst only if it fills more than `1 / BURST_PARTS` of the ring.
+/// The frames published in one duty cycle count as a burst only if they fill more than `1 / BURST_PARTS` of
+/// the retransmission ring. A burst is retained even if it overflows the ring.
 const BURST_PARTS: u64 = 8;
-/// A cycle of up to this many frames is not a burst, unless it overflows the whole ring.
+/// Publishing up to this many frames in one duty cycle does not count as a burst, unless they overflow the
+/// whole retransmission ring.
 const ORDINARY_CYCLE: u64 = 1_024;
-/// How many rings' worth of frames to retain after a burst. A receiver that is still recovering the burst
-/// drops those later frames, and will request them too.
+/// How many of the frames published after a burst are retained along with it, in multiples of the ring's
+/// size. A receiver that is still recovering the burst drops these later frames, and will request them too.
 const RINGS_BEHIND_BURST: u64 = 8;
 /// How long frames evicted from the ring are retained after the last burst, or after the last request for one
 /// of them.
@@ -102,8 +104,8 @@ pub struct Publisher {
     unchecked_below: u64,
     /// Frames that were published since the last tick; `None` if bursts are not kept.
     in_cycle: Option<u64>,
-    /// When to close the ring's overflow buffer and discard the retained burst. The maximum value makes the
-    /// next tick restart the retention period.
+    /// When to discard the frames that overflowed the ring during a burst. Setting this to the maximum value
+    /// makes the next tick restart the retention period.
     burst_kept_until: Nanos,
     muted: bool,
     ended: bool,
@@ -182,8 +184,8 @@ impl Publisher {
     /// until the message has to be sent.
     #[inline]
     pub fn publish_with_checksum(&mut self, message: &mut [u8]) -> u64 {
-        // Defer the checksum only if no retransmit request is queued, since a queued range could include this
-        // message.
+        // A muted publisher normally computes a checksum only when a request for the message arrives. A
+        // request that is already queued could cover this message too, so in that case compute it now.
         if self.muted && self.repairs.is_idle() {
             self.unchecked_below = self.unchecked_below.max(self.ring.next_number() + 1);
         } else {
@@ -205,8 +207,9 @@ impl Publisher {
     pub fn handle_tick(&mut self, now: Nanos) {
         self.now = now;
         if self.burst_len().is_some() {
-            // `now` was read before the burst was computed, which may have taken longer than it is kept. So
-            // the next cycle sets the deadline.
+            // This cycle published a burst. `now` was read before the burst was produced, which may have
+            // taken longer than the whole retention period. Let the next cycle set the deadline, from a fresh
+            // time.
             self.burst_kept_until = Nanos(u64::MAX);
         } else if self.ring.overflow.is_open() {
             self.burst_kept_until = self.burst_kept_until.min(now.saturating_add(KEEP_BURST_FOR));

@@ -118,8 +118,9 @@ impl Receiver {
                 .ok()
                 .is_none_or(|packet| is_damaged.is_some_and(|check| packet.blocks().any(check)))
         };
-        // Use the shared verdict only if this receiver has a corruption check. Otherwise it could mark a
-        // corrupt datagram as valid for the other receivers.
+        // `verdict` caches the validation result for all receivers in this process. A receiver without a
+        // corruption check must bypass the cache, or it could mark a corrupt datagram as valid for the
+        // others.
         let is_unusable = if is_damaged.is_some() { verdict.is_damaged(is_unusable) } else { is_unusable() };
         let Some(packet) = Packet::parse_verified(bytes).ok().filter(|_| !is_unusable) else {
             self.stats.malformed += 1;
@@ -224,9 +225,9 @@ impl Receiver {
         self.last_received
     }
 
-    /// The sender's next sequence number, according to the session's most recent packet. A value below this
-    /// receiver's starting number means that the publisher's history differs, or that an old packet was
-    /// delayed.
+    /// The sender's next sequence number, according to the session's most recent packet. If it is below the
+    /// number at which this receiver started, either the publisher has a different history from the receiver,
+    /// or the packet is an old one that was delayed.
     #[must_use]
     pub const fn announced_next(&self) -> Option<u64> {
         self.announced_next

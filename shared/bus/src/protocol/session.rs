@@ -49,8 +49,8 @@ pub enum StreamKind {
     Commands = b'C',
     /// Status messages of the nodes.
     Status = b'T',
-    /// A logger's log as of its promise (vote) for an epoch, served to that epoch's sequencer. The session
-    /// number is the epoch.
+    /// The log that a logger held when it voted for a new epoch (its promise). The logger serves it to the
+    /// sequencer that is to lead that epoch. The session number is the epoch.
     History = b'H',
     /// Market data, order by order. The publisher chooses the session number.
     Market = b'M',

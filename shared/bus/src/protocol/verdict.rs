@@ -32,7 +32,8 @@ impl Finding {
 }
 
 impl Verdict {
-    /// A verdict that skips the corruption check, for packets that this process built and checksummed itself.
+    /// Validation results that already mark the datagram as undamaged, so that readers skip the corruption
+    /// check. For packets that this process built and checksummed itself.
     pub(crate) const fn intact() -> Self {
         Self {
             is_damaged: Finding(AtomicU8::new(Finding::NO)),

@@ -9,8 +9,9 @@ use std::sync::Arc;
 /// The maximum number of in-use batches that a pool tracks for reuse. Older ones are simply freed when their
 /// last reader drops them.
 const MAX_LENT: usize = 256;
-/// The maximum number of spare batches, and the average memory allowed for each. Individual batches may be
-/// larger, because a lagging reader fills large ones and can least afford to reallocate them.
+/// The maximum number of free batches that a pool keeps for reuse, and the average memory allowed for each.
+/// Individual batches may exceed the average: a reader that is falling behind needs large batches, and
+/// reallocating them would slow it down further.
 const MAX_SPARE: usize = 64;
 const MAX_SPARE_BYTES: usize = 128 << 10;
 

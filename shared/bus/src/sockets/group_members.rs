@@ -110,7 +110,8 @@ impl Membership {
             read = reader.read(socket, state, |from, bytes| batch.push(from, bytes, Verdict::default()));
         });
         if read.as_ref().is_ok_and(|read| read.has_more) {
-            // The deliveries below wake the members.
+            // The socket has more datagrams, so mark every member's descriptor as readable again. Sleeping
+            // members need no separate wake-up: the mailbox deliveries below wake them.
             descriptors().for_each(|descriptor| _ = readiness::report(descriptor));
         } else {
             *drained_in = cycle;

@@ -50,14 +50,14 @@ struct Registry {
 /// An open socket of this process.
 #[derive(Debug)]
 struct Member {
-    /// Its own address, or that of its group.
+    /// The socket's own address, or the group's address if the socket has joined a group.
     address: SocketAddrV4,
     socket: Weak<UdpSocket>,
     mailbox: Weak<Mailbox>,
 }
 
 impl Member {
-    /// Its mailbox, unless its socket is closed.
+    /// The socket's in-process receive queue, or `None` if the socket has been closed.
     fn open_mailbox(&self) -> Option<Arc<Mailbox>> {
         self.mailbox.upgrade().filter(|mailbox| mailbox.is_open())
     }
@@ -91,7 +91,8 @@ pub(crate) fn changes() -> u64 {
     CHANGES.load(Ordering::Acquire)
 }
 
-/// The open mailboxes that this thread reads, with their addresses.
+/// The mailboxes (in-process receive queues) of the open sockets that `reader`'s thread reads, each with its
+/// socket's address.
 pub(crate) fn mailboxes_of(reader: &Arc<Reader>) -> Vec<(SocketAddrV4, Arc<Mailbox>)> {
     let registry = lock(&REGISTRY);
     let open = registry.members.iter().filter_map(|member| Some((member.address, member.open_mailbox()?)));
@@ -267,7 +268,8 @@ impl Delivery {
     pub(crate) fn set_published_group(&self, group: Option<SocketAddr>) {
         if std::mem::replace(&mut lock(&self.mailbox.content).published_group, group) != group {
             count_change();
-            // A node on this thread may have relied on this publisher, and must now ask for other wake-ups.
+            // Wake the nodes on this thread. A subscriber among them may have disabled wake-ups from other
+            // processes because this socket was publishing the same stream, and must reconsider that choice.
             let waker = lock(&self.mailbox.content).waker.clone();
             for (_, mailbox) in waker.iter().flat_map(|waker| mailboxes_of(&waker.reader)) {
                 lock(&mailbox.content).waker.iter().for_each(Waker::wake);
@@ -275,8 +277,9 @@ impl Delivery {
         }
     }
 
-    /// Whether a socket on the same thread publishes to this socket's group. Such a publisher cannot be
-    /// stalled while this reader is running.
+    /// Whether a socket on the same thread publishes to this socket's group. The reader can rely on such a
+    /// publisher and need not wake up for other processes' copies of the stream: sharing a thread, the
+    /// publisher cannot be frozen while the reader runs.
     pub(crate) fn has_publisher_in_thread(&mut self) -> bool {
         let changes = changes();
         if self.has_publisher.1 != changes {
@@ -292,7 +295,8 @@ impl Delivery {
     /// Drains the mailbox into `show` and returns the number of datagrams.
     pub(crate) fn receive(&mut self, show: ShowShared<'_>) -> usize {
         let mut content = lock(&self.mailbox.content);
-        // Senders set the flag under the same lock, so no notification is lost.
+        // Clear the has-mail flag while holding the mailbox's lock. Senders set it under the same lock, so no
+        // notification is lost.
         readiness::set_mail(self.mailbox.descriptor, false);
         std::mem::swap(&mut content.batches, &mut self.read);
         content.size = 0;
@@ -339,7 +343,8 @@ impl Drop for Delivery {
         self.mailbox.is_closed.store(true, Ordering::Release);
         self.mailbox.share(self.address, None);
         lock(&self.mailbox.content).batches.clear();
-        // Stop filtering this socket's port: the kernel may reassign it to another process, whose datagrams
+        // The group sockets filter out datagrams that come from this process's own ports. Remove this
+        // socket's port from those filters: the kernel may reassign it to another process, whose datagrams
         // must get through.
         filter_own_datagrams(&mut lock(&REGISTRY).members);
         count_change();
@@ -398,7 +403,7 @@ const JUMP: u16 = 0x05;
 const JUMP_IF_EQUAL: u16 = 0x15;
 const RETURN: u16 = 0x06;
 
-/// A filter that drops what comes from these addresses and ports.
+/// Builds a BPF program that drops datagrams whose source address and port are in `sources`.
 fn drop_program(sources: &BTreeMap<Ipv4Addr, Vec<u16>>) -> Vec<SockFilter> {
     let mut program = Vec::new();
     for (address, ports) in sources {

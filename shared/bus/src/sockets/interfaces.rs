@@ -20,7 +20,8 @@ const ALREADY_MEMBER: i32 = 98;
 /// Linux `ENODEV` and `EADDRNOTAVAIL`: no interface has the address.
 const NO_INTERFACE: [i32; 2] = [19, 99];
 
-/// A socket that is checked as long as it is open.
+/// A socket whose multicast settings are reapplied periodically for as long as it is open, in case its
+/// network interface has been recreated.
 #[derive(Debug)]
 struct CheckedSocket {
     socket: Weak<UdpSocket>,
@@ -41,7 +42,7 @@ enum Membership {
 }
 
 static SOCKETS: Mutex<Vec<CheckedSocket>> = Mutex::new(Vec::new());
-/// The addresses that no interface has at the moment.
+/// The IP addresses that this process's sockets use but that are currently not assigned to any interface.
 static MISSING: Mutex<BTreeSet<Ipv4Addr>> = Mutex::new(BTreeSet::new());
 static START_THREAD: Once = Once::new();
 
@@ -76,7 +77,8 @@ pub(crate) fn check_periodically(socket: &Arc<UdpSocket>, group: Option<Ipv4Addr
     });
 }
 
-/// Checks all sockets and logs changes.
+/// Reapplies the multicast settings of every registered socket, and logs any interface that has disappeared
+/// or been recreated.
 fn check() {
     let mut sockets = lock(&SOCKETS);
     sockets.retain(|checked| checked.socket.strong_count() > 0);

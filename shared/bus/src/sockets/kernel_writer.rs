@@ -25,7 +25,7 @@ pub(crate) struct KernelWriter {
     state: Arc<UdpSocketState>,
     /// Authenticates outgoing datagrams; `None` if the cluster has no key.
     sealer: Option<Box<DatagramSealer>>,
-    /// Where datagrams to a group go in a network without multicast.
+    /// On a network without multicast, the group's members, each of which is sent its own copy of a datagram.
     members: Option<Members>,
 }
 

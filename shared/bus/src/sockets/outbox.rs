@@ -101,7 +101,7 @@ pub(crate) fn add(writer: &Writer, datagram: &[u8], group: SocketAddr, bundling:
     added.unwrap_or(false)
 }
 
-/// Sends the pending bundles that are assigned to `writer`.
+/// Sends those of this thread's pending bundles that go out through `writer`'s socket.
 pub(crate) fn flush_from(writer: &Writer) {
     let is_own =
         |waiting: &&mut Waiting| waiting.writer.as_ref().is_some_and(|other| Arc::ptr_eq(other, writer));

@@ -27,8 +27,8 @@ const NOT_SHARED: RawFd = -1;
 struct Entry {
     /// Whether the next read asks the kernel.
     state: AtomicU8,
-    /// What the poll has said about the kernel socket. Unlike `state`, this is also updated while the
-    /// descriptor's wake-ups are off.
+    /// Whether epoll has reported data on the kernel socket since it was last drained. Unlike `state`, this
+    /// is also updated while the descriptor's wake-ups are off.
     reported: AtomicU8,
     /// Whether the next read checks the socket's in-process mailbox.
     has_mail: AtomicBool,
@@ -62,8 +62,9 @@ pub(crate) enum Wakeups {
     None,
 }
 
-/// Identifies one duty cycle of one thread. The thread's nodes all use the cycle's start time, so datagrams
-/// that arrive later can wait for the next cycle.
+/// Identifies one duty cycle of one thread, so that a socket shared by several nodes is drained only once per
+/// cycle. All nodes on the thread treat the cycle's start as the current time, so datagrams that arrive later
+/// in the cycle can wait for the next one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Cycle(ThreadId, u64);
 
@@ -134,7 +135,9 @@ pub(crate) fn is_reported(descriptor: RawFd) -> bool {
 
 /// Records that another node is about to drain the kernel socket that `descriptor` shares with it.
 pub(crate) fn mark_drained_by_other(descriptor: RawFd) {
-    // Without wake-ups, the mailbox will not announce the datagrams. A scheduled read must then stay scheduled.
+    // The other node will move the datagrams into this descriptor's in-process mailbox. If this descriptor
+    // has wake-ups disabled, that delivery notifies nobody, so a read that is already scheduled must not be
+    // cancelled.
     if wakes_reader(descriptor) {
         mark_drained(descriptor);
     } else {
@@ -211,7 +214,8 @@ pub fn wakeup_changes() -> u64 {
     WAKEUP_CHANGES.load(Ordering::Acquire)
 }
 
-/// The descriptor of which `descriptor` is a duplicate, if several nodes can share its kernel socket.
+/// If `descriptor` is one node's duplicate of a kernel socket that several nodes can share, returns the
+/// socket's original descriptor.
 #[must_use]
 pub fn shared_socket(descriptor: RawFd) -> Option<RawFd> {
     Some(entry(descriptor)?.shared_socket.load(Ordering::Relaxed)).filter(|shared| *shared != NOT_SHARED)

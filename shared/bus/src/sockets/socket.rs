@@ -154,8 +154,9 @@ pub(crate) fn open_unicast(address: SocketAddrV4, options: &SocketOptions) -> Re
     Ok(opened)
 }
 
-/// Opens a socket that receives one group on a network without multicast. Nodes prefer the group's own port,
-/// so that a host running a single process has predictable ports.
+/// Opens a socket that receives a group's traffic on a network without multicast. A process that runs nodes
+/// tries the group's own port first, so that the ports are predictable on a host with a single process. If
+/// that port is taken, or the process runs no nodes, the system chooses one.
 fn open_member(
     group: SocketAddrV4,
     unicast: Unicast,
@@ -184,7 +185,8 @@ pub(crate) fn open_group(group: SocketAddrV4, options: &SocketOptions) -> Result
     let socket = open(group, options)?;
     // Several members on one host bind the same group and port.
     socket.set_reuse_address(true).map_err(open_error(group, "share the port"))?;
-    // Otherwise Linux also delivers groups that other sockets of this host have joined.
+    // Turn off `IP_MULTICAST_ALL`, or Linux would also deliver the traffic of groups that other sockets on
+    // this host have joined.
     socket.set_multicast_all_v4(false).map_err(open_error(group, "switch off other groups"))?;
     // Bound to the group's address, so that unicast datagrams to the port are not received.
     let opened = bind(socket, group, options)?;

@@ -243,8 +243,9 @@ impl DatagramSocket {
     }
 
     fn send_through_kernel(&mut self, transmit: &Transmit<'_>, to: SocketAddr) -> io::Result<SendOutcome> {
-        // Flush this socket's pending bundles first. Overtaking them would create a gap that receivers
-        // mistake for packet loss.
+        // Earlier datagrams from this socket may still be waiting in the thread's outbox to be sent as a
+        // bundle. Send those first: overtaking them would create a gap that receivers mistake for packet
+        // loss.
         if std::mem::take(&mut self.has_waiting) {
             outbox::flush_from(&self.writer);
         }

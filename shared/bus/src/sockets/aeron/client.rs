@@ -204,8 +204,8 @@ impl Client {
         }
     }
 
-    /// Opens a publication, using `interface` for multicast. It is never shared with another node on the same
-    /// driver, even a killed one.
+    /// Opens a publication, using `interface` for multicast. The channel is made unique, so that the media
+    /// driver never shares the publication with another node, or reuses one left behind by a killed node.
     pub(super) fn publish(
         &mut self,
         channel: &str,
@@ -281,7 +281,8 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 pub(super) struct Publication(pub(super) Arc<Mutex<aeron_rs::publication::Publication>>);
 
 impl Publication {
-    /// Changes the destinations of a multi-destination cast. The driver's answers are not awaited.
+    /// Changes the destinations of a multi-destination-cast publication from the list `from` to the list
+    /// `to`. Does not wait for the media driver to confirm the changes.
     pub(super) fn redirect(&self, from: &[SocketAddrV4], to: &[SocketAddrV4]) -> Result<(), String> {
         let mut publication = lock(&self.0);
         let gone = from.iter().filter(|address| !to.contains(address)).map(|address| (address, false));

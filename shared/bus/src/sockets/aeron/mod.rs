@@ -33,7 +33,8 @@ use wire::Nanos;
 
 pub use driver::MediaDriver;
 
-/// A publisher runs its client's conductor once in this many reads of its socket.
+/// How many times a publisher reads its socket between two runs of the Aeron client conductor, which handles
+/// the media driver's messages and sends the client's heartbeat.
 const READS_PER_CONDUCTOR_RUN: u32 = 16;
 /// Poll interval of a subscriber without wake-ups.
 const POLL_INTERVAL_WITHOUT_WAKEUPS: Nanos = Nanos::from_millis(5);
@@ -42,9 +43,9 @@ const MAX_MESSAGES_PER_READ: i32 = 64;
 /// The number of attempts to claim buffer space. A message that does not fit in the current term buffer needs
 /// a retry in the next one.
 const OFFER_ATTEMPTS: usize = 3;
-/// The value of both untethered timeouts: Aeron waits this long before dropping a stalled subscriber, and as
-/// long again before releasing its position. The publisher and the host's other subscribers can be blocked
-/// for both periods.
+/// The value of Aeron's two timeouts for untethered (droppable) subscribers. Aeron waits this long before
+/// dropping a stalled subscriber, and as long again before releasing its position. The publisher and the
+/// host's other subscribers can be blocked for both periods.
 const DROP_SUBSCRIBER_AFTER: &str = "50ms";
 
 /// The channel of a multicast group's subscription.

@@ -60,7 +60,7 @@ struct HostLink {
 
 static LINK: OnceLock<HostLink> = OnceLock::new();
 
-/// The link, once [`enable`] has opened it.
+/// This process's shared-memory state. `None` before [`enable`] has set it up, and after it is closed.
 fn link() -> Option<&'static HostLink> {
     LINK.get().filter(|link| !link.is_closed.load(Ordering::Relaxed))
 }
@@ -169,7 +169,8 @@ fn pipe_path(directory: &Path, token: u64, reader: usize) -> PathBuf {
     directory.join(format!("{token:016x}.{reader}"))
 }
 
-/// The token in the name of a segment; `None` for other files.
+/// Parses a segment's file name, which is its process's random id (token) in hex. Returns `None` for other
+/// files.
 fn token_of(name: &std::ffi::OsStr) -> Option<u64> {
     let name = name.to_str().filter(|name| name.len() == 16)?;
     u64::from_str_radix(name, 16).ok()
@@ -236,7 +237,7 @@ fn remove_abandoned(root: &Path) {
     }
 }
 
-/// Whether the process of this segment has ended.
+/// Whether the process that owns this shared-memory file has exited.
 fn is_abandoned(file: &File) -> bool {
     // The owner holds an exclusive lock while it runs. If our probe gets the lock, release it immediately.
     file.try_lock_shared().is_ok() && file.unlock().is_ok()

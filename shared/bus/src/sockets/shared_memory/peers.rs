@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-/// The interval at which a process looks for others.
+/// How often a process scans the shared-memory directory for other processes.
 pub(super) const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Another process.
@@ -56,7 +56,8 @@ impl Peer {
         })
     }
 
-    /// Wakes the peer's thread `reader`, at most once per value of its sleep counter.
+    /// Wakes the peer's thread `reader` by writing to its pipe. `sleep` is the thread's sleep counter, which
+    /// identifies its current sleep, so that the thread is signalled only once per sleep.
     pub(super) fn wake(&self, directory: &Path, reader: usize, sleep: u64) {
         let PeerReader { pipe, woken_from } = &self.readers[reader];
         if woken_from.swap(sleep, Ordering::Relaxed) == sleep {
@@ -129,8 +130,8 @@ impl Peers {
                 processes = now.len(),
                 "other processes of this host are reached through shared memory"
             );
-            // Give our threads the new list before advertising it, because a peer may switch to shared memory
-            // as soon as it sees that we read its ring.
+            // Give this process's threads the new peer list before advertising it in our segment. A peer may
+            // switch from the network to shared memory as soon as it finds itself in that list.
             *self.all.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(now.clone());
             self.version.fetch_add(1, Ordering::SeqCst);
             link.own.set_peers(now.iter().map(|peer| peer.token));

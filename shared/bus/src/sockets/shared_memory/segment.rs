@@ -12,7 +12,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::atomic::{AtomicU64, Ordering, fence};
 use std::sync::{Mutex, PoisonError};
 
-/// The first word. Its last character is the version of this layout.
+/// The magic number in a segment's first word. Its last character is the version of the segment's layout.
 const MAGIC: u64 = u64::from_le_bytes(*b"LOCKSHM1");
 /// The maximum number of receiving threads per process.
 pub(super) const MAX_READERS: usize = 16;
@@ -23,7 +23,8 @@ const MAX_SOCKETS: usize = 256;
 /// The number of words in a cache line.
 const LINE: usize = 8;
 
-/// The word offset of the owner's token. The following offsets into the segment are also in words.
+/// Where the segment stores its owning process's random id (token). This and the following offsets are in
+/// 64-bit words.
 const TOKEN: usize = 1;
 /// The offset of a counter that increases whenever the socket or peer table changes.
 const CHANGES: usize = 2;
@@ -203,7 +204,8 @@ pub(super) struct PeerSocket {
 pub(super) struct PeerSegment(ObservedWords);
 
 impl PeerSegment {
-    /// Maps the file of the process with this token.
+    /// Maps another process's segment read-only, and checks its size, its magic number and that it carries
+    /// `token`, the owner's random id.
     pub(super) fn open(file: &File, token: u64) -> io::Result<Self> {
         let words = ObservedWords::map(file)?;
         if words.count() != RING + RING_WORDS || words.load(0) != MAGIC || words.load(TOKEN) != token {

@@ -16,8 +16,8 @@ use wire::{Nanos, NodeId};
 
 /// A buffer size that fits the longest announcement and its authentication trailer.
 const MAX_DATAGRAM: usize = 1_024;
-/// The placeholder destination port with which announcements are authenticated, since the same bytes go to
-/// many ports. No other datagram uses port 0.
+/// A datagram's authentication tag covers its destination port, but the same announcement is sent to many
+/// ports. Announcements are therefore authenticated with this placeholder port, which no other datagram uses.
 const SEALED_PORT: u16 = 0;
 const TICK: Duration = Duration::from_nanos(QUICK_INTERVAL.0);
 
@@ -68,8 +68,8 @@ impl Discovery {
         Ok(discovery)
     }
 
-    /// The address at which this process listens. The others send to the one that its announcements come
-    /// from.
+    /// The local IP address on which this process listens. Peers do not use this value: they send to the
+    /// source address that they see on its announcements.
     pub(super) const fn host(&self) -> Ipv4Addr {
         self.host
     }

@@ -31,7 +31,7 @@ pub struct UnicastConfig {
     /// The key that authenticates announcements.
     pub key: Option<Key>,
     /// The addresses at which each node's process may be listening for announcements. An address can be an
-    /// alias ([`seal::names`]).
+    /// alias, a placeholder that stands for a host name ([`seal::names`]).
     pub nodes: Vec<(NodeId, SocketAddr)>,
     /// Static members that do not announce themselves, as `(group, member address)` pairs.
     pub fixed_members: Vec<(SocketAddrV4, SocketAddrV4)>,

@@ -1,9 +1,9 @@
 //! Read-your-writes consistency for orders.
 //!
-//! The node responds to an order as soon as the gateway reports it, but the order's events reach the node's
-//! state up to `timing.lead` later. This module bridges that gap. Reads wait until the state has applied
-//! those events. The reported orders are cached meanwhile, so that a client can replace or cancel one without
-//! waiting.
+//! The web node responds to an order request as soon as the gateway reports the result. Reads, however, are
+//! served from a state built from the log's events, which arrive up to `timing.lead` (a configured delay)
+//! later. This module bridges that gap. Reads wait until the state has applied those events. The reported
+//! orders are cached meanwhile, so that a client can replace or cancel one without waiting.
 
 use crate::app::App;
 use crate::json::{Decimals, Order, Status, average_price, names};
@@ -20,7 +20,8 @@ use wire::{ClOrdId, Nanos, OrderId, Outbound, Qty, SessionId};
 /// How long a request waits for expected events to reach the state.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
-/// Expected events that are still missing after this long are considered lost. Shorter delays can occur while
+/// Reads wait for the events behind earlier responses to reach this node. If those events are still missing
+/// after this long, they are considered lost, and reads stop waiting for them. Shorter delays can occur while
 /// the node looks for a logger or the host is busy.
 const LOST_AFTER: Nanos = Nanos(15 * Nanos::SECOND.0);
 
@@ -71,7 +72,8 @@ struct Orders {
     /// Each order with the number of its last event. The orders are boxed because a B-tree moves its values
     /// on insertion and removal.
     by_id: BTreeMap<(SessionId, OrderId), (Outbound, Box<KnownOrder>)>,
-    /// The eviction queue. It is in response order, which is nearly event order.
+    /// The eviction queue of `by_id`: one entry per response, removed once the node's state has applied its
+    /// event. Responses are queued as they are sent, so the event numbers are only nearly sorted.
     answers: VecDeque<(Outbound, SessionId, OrderId)>,
 }
 
@@ -145,8 +147,9 @@ impl AnsweredOrders {
             let now = app.clock.now();
             let mut late = app.answered.late.lock().unwrap_or_else(PoisonError::into_inner);
             match *late {
-                // Stop waiting for these events. They were lost with the loggers (`lockstep recover`), and
-                // later events reuse their numbers.
+                // Reads have waited `LOST_AFTER` for the same event. Assume that the loggers lost it and the
+                // cluster was restarted with `lockstep recover`, which reuses the lost event numbers. Clear
+                // the target so that reads stop waiting.
                 Some((event, since)) if event == last && now.since(since) >= LOST_AFTER => {
                     let _ = app.answered.last.compare_exchange(last, 0, Ordering::AcqRel, Ordering::Acquire);
                 }

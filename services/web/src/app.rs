@@ -23,7 +23,7 @@ pub(crate) struct App {
     pub(crate) configuration: Configuration,
     pub(crate) clock: Clock,
     pub(crate) state: Arc<RwLock<ExchangeState>>,
-    /// How far the events were applied, and whether the state is current.
+    /// The position of the last applied event, and whether `state` has caught up with the cluster.
     pub(crate) progress: Progress,
     pub(crate) channels: Arc<Channels>,
     pub(crate) keys: ApiKeys,

@@ -1,8 +1,9 @@
 //! Writes the audit trail into the node's history. `admin::audit` reads it.
 //!
-//! A command leaves several records: one for each effect that its events report, and one for its approver.
-//! Since rules version 8, events also echo the command itself, which adds records with its kind and its
-//! description, whether it was executed or rejected.
+//! An operator's command produces several audit records: one for each effect that its events report, and one
+//! for the second operator who approved it, if any. Since rules version 8, the events also carry a copy of
+//! the command, for executed and rejected commands alike. That copy adds records with the command's kind and
+//! description.
 
 use crate::history::{LogKey, Record};
 use crate::state::ExchangeState;
@@ -14,11 +15,12 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 /// The prefix of the record that names the operator who approved a command.
 const APPROVED_BY: &str = "approved by ";
-/// The prefix of the effect of a command that the engine rejected.
+/// The prefix of an audit record's text if the engine rejected the operator's command.
 pub(crate) const REFUSED: &str = "refused: ";
 /// The maximum length of a record's text in bytes. A longer effect is truncated.
 const MAX_TEXT_LEN: usize = 440;
-/// The characters of a command's description in one record. At four bytes each, they leave space for the kind.
+/// A long command description is split over several audit records, with this many characters in each. Even at
+/// four UTF-8 bytes per character, the command's kind still fits within `MAX_TEXT_LEN`.
 const CHARS_PER_RECORD: usize = 100;
 
 /// One fact about an operator's command.
@@ -28,20 +30,21 @@ pub(crate) struct AuditRecord {
     pub(crate) at: Nanos,
     /// The sequence number of the originating command.
     pub(crate) seq: Seq,
-    /// The operator's attribution. Empty if only another event of the same command carries it.
+    /// The operator who issued the command, and the reason given. Empty if this record's event does not carry
+    /// that information; another record of the same command may have it.
     pub(crate) act: OperatorAction,
     /// The encoded [`Fact`], padded with zeros.
     text: [u8; MAX_TEXT_LEN],
 }
 
-/// What a record says.
+/// The decoded content of an audit record.
 #[derive(Debug)]
 pub(crate) enum Fact {
     /// What one event reported, in words.
     Effect(String),
-    /// The second operator.
+    /// The name of the second operator, who approved the command.
     Approver(String),
-    /// The command's kind, and the next piece of its description.
+    /// The command's kind, and one chunk of its description. A long description spans consecutive records.
     Command { kind: String, words: String },
 }
 
@@ -50,7 +53,8 @@ impl AuditRecord {
         let text = match fact {
             Fact::Effect(words) => words,
             Fact::Approver(name) => format!("{APPROVED_BY}{name}"),
-            // Earlier releases stop reading at the first zero, so they ignore this record.
+            // Start the text with a zero byte. Earlier releases, which do not know this kind of record, read
+            // the text only up to the first zero and therefore ignore it.
             Fact::Command { kind, words } => format!("\0{kind}\0{words}"),
         };
         let mut record = Self { at, seq, act, text: [0; MAX_TEXT_LEN] };

@@ -197,8 +197,8 @@ impl ExchangeState {
         self.last_restore.0.save(to);
     }
 
-    /// Serializes the prefix that this format shares with older checkpoints, which use the short posting
-    /// format.
+    /// Serializes the first part of a checkpoint, which is all that older checkpoints contain. (The history
+    /// files of those checkpoints store ledger postings in an older, shorter record format.)
     pub(crate) fn save_without_additions(&self, to: &mut Vec<u8>) {
         self.traders.save(to);
         self.participants.save(to);
@@ -219,8 +219,9 @@ impl ExchangeState {
         self.market_buys.0.save(to);
     }
 
-    /// Whether the checkpoint has the full history of every token in this node's key file. That holds for a
-    /// token that is in `saved`, or that no other session logs on with.
+    /// Whether the restored checkpoint has the full history of every API key in this node's key file. `saved`
+    /// lists the tokens and sessions that the file had when the checkpoint was written. A key added since
+    /// then is covered only if no other session, such as another web node's, logs on with its token.
     fn has_past_of_own_tokens(&self, saved: &[([u8; 32], SessionId)]) -> bool {
         let saved: BTreeSet<_> = saved.iter().collect();
         self.own_tokens.iter().all(|(token, &(session, _))| {
@@ -268,7 +269,8 @@ impl ExchangeState {
             "there were no API keys, so it does not have the ledger"
         );
         let (new_traders, new_participants) = (&self.traders - &traders, &self.participants - &participants);
-        // Keep recording history for owners whose API keys were removed, since they may get a new key.
+        // Keep recording history for the checkpoint's sessions and participants even if their API keys have
+        // left the key file, since they may get a new key.
         self.traders.extend(traders);
         self.participants.extend(participants);
         self.sessions_with_orders = None;
@@ -320,8 +322,9 @@ impl ExchangeState {
                 is_released = false;
             }
         }
-        // The oldest checkpoints carry no time. Use the maximum for them; the next event lowers `day_began`
-        // to its own timestamp.
+        // If the checkpoint does not record when the trading day began, use the time of its history instead.
+        // The oldest checkpoints lack that too, so use the maximum time; the next event lowers `day_began` to
+        // its own timestamp.
         let stand_in = if self.history.time == Nanos(0) { Nanos(u64::MAX) } else { self.history.time };
         self.day_began = if from.is_empty() { stand_in } else { from.read()? };
         if !from.is_empty() {

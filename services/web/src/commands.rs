@@ -43,7 +43,7 @@ impl EventList {
     }
 }
 
-/// The events of the command that is not complete yet.
+/// Buffers the events of the current command until its last event has arrived.
 #[derive(Debug, Default)]
 pub(crate) struct CommandBuffer {
     held: EventList,
@@ -72,7 +72,8 @@ impl CommandBuffer {
     fn is_continued(&self, event: &Event<'_>) -> bool {
         let header = event.header();
         match event.data() {
-            // Engines of earlier releases do not set the continuation flag, so also check the leg count.
+            // Engines of earlier releases do not set the header flag that announces more events of the same
+            // command. For a multi-leg transfer, therefore also check whether legs remain.
             Ok(EventData::LegPosted(leg)) => header.is_continued() || leg.nth < leg.total,
             _ => header.is_continued() && self.held.size() < MAX_HELD_LEN,
         }

@@ -18,7 +18,7 @@ const MADE_OF: [(Resolution, Resolution); 5] = {
     use Resolution::{Day, FiveMinutes, Hour, Minute, Month, Week};
     [(FiveMinutes, Minute), (Hour, FiveMinutes), (Day, Hour), (Week, Day), (Month, Day)]
 };
-/// The most shorter candles that make up one longer candle: the days of a month.
+/// The maximum number of candles that are aggregated into one longer candle: the 31 daily candles of a month.
 const MAX_PARTS: u64 = 31;
 
 /// A trade's current terms after a correction or bust.
@@ -104,7 +104,8 @@ impl Amendments {
         all.filter(|(_, candle)| candle.is_none()).count()
     }
 
-    /// Adds a new trade to the amended candles that are still open.
+    /// Adds a new trade to each recomputed candle whose interval contains it. Readers get those candles
+    /// instead of the recorded ones, so they must stay up to date.
     pub(crate) fn add_trade(&mut self, trade: &market::Trade) {
         if self.candles.is_empty() {
             return;
@@ -188,8 +189,8 @@ impl ExchangeState {
                         .collect()
                 }
             };
-            // Amend the candle only if the parts account for all its trades. Retention may have removed old
-            // trades, or the log's time may have been set back.
+            // Replace the recorded candle only if the trades or shorter candles just read add up to its trade
+            // count. They may not, if retention has removed old trades or the log's time was set back.
             let recorded = self.recorded_candles(instrument, resolution, resolution, begin)?;
             if recorded
                 .first()

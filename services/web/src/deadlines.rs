@@ -18,10 +18,10 @@ use wire::{ClOrdId, Nanos, SessionId};
 
 /// The longest timeout in milliseconds: a day.
 pub(crate) const MAX_TIMEOUT_MS: u64 = 86_400_000;
-/// The time limit for waiting for earlier requests of the session.
+/// How long a request to set a deadline waits for the same API key's earlier deadline requests to finish.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);
-/// The number of ClOrdIDs that a session's deadline requests rotate through. The state keeps every ClOrdID
-/// for the trading day, so a new one per request would keep growing it.
+/// The number of ClOrdIDs that a session's deadline requests rotate through. Used ClOrdIDs are stored until
+/// the end of the trading day, so a new one for every request would use more and more memory.
 const CL_ORD_IDS: usize = 16;
 
 /// Identifies a WebSocket connection.
@@ -79,8 +79,9 @@ impl Deadlines {
     ) -> Result<(), Problem> {
         let mut session = Self::lock(app, trader).await?;
         let now = app.clock.now();
-        // The armed deadline has passed here, but perhaps not yet in the engine. Wait for it to fire, because
-        // replacing it now would skip the cancellation.
+        // The deadline last sent to the engine has passed by this node's clock, but the engine's timer may
+        // not have fired yet. Wait until it must have: replacing the timer now would leave the orders
+        // uncancelled.
         if let Some((_, latest)) = session.armed.filter(|(armed, latest)| (*armed..*latest).contains(&now)) {
             sleep(Duration::from_nanos(latest.since(now).0)).await;
         }

@@ -52,7 +52,8 @@ pub(crate) struct SinceRules7 {
     pub(crate) rules: u32,
     /// The signed instructions that wait for a second operator, with their expiry times.
     pub(crate) proposals: BTreeMap<u64, (Nanos, Bytes)>,
-    /// Each customer's terms. Participant 0 holds the defaults.
+    /// The `CustomerTerms` that operators have set for each customer. The entry for participant 0 holds the
+    /// defaults.
     terms: BTreeMap<ParticipantId, StoredTerms>,
     /// The balances that a bust or correction has made negative. Some may have been repaid since.
     pub(crate) debts: BTreeSet<(AccountId, CurrencyId, InstrumentId)>,

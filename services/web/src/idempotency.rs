@@ -25,7 +25,8 @@ const RULES: Rules = Rules { longest: 128, in_progress: 409 };
 pub(crate) struct IdempotencyKey {
     /// The key without quotes.
     pub(crate) text: String,
-    /// The ClOrdIDs that an order with this key may have. All four are equal for a short key. By index:
+    /// The possible encodings of this key as a ClOrdID. Which one an order has depends on the id formats that
+    /// the exchange supported when the order was sent. All four are equal for a short key. By index:
     ///
     /// 0. for an exchange that accepts arbitrary ids;
     /// 1. for one that accepts long ids;
@@ -62,7 +63,8 @@ impl IdempotencyKey {
         })
     }
 
-    /// The full key, if `cl_ord_id` is the hashed form that requires the string to be sent with the request.
+    /// The key's full text, if it must be sent along with the request because `cl_ord_id` holds only its
+    /// hash.
     pub(crate) fn string_beside(&self, cl_ord_id: ClOrdId) -> Option<LongId> {
         (cl_ord_id.is_hashed() && cl_ord_id == self.cl_ord_ids[0]).then(|| LongId::new(&self.text))
     }

@@ -235,8 +235,7 @@ pub(crate) struct Order {
     pub(crate) account: Option<String>,
 }
 
-/// A copy of an open order, so that it can be converted to JSON later without holding the state lock in
-/// between.
+/// A copy of an open order. It lets the caller release the state lock and convert the order to JSON later.
 pub(crate) struct OrderCopy(OrderView, ClOrdId, Nanos);
 
 impl OrderCopy {

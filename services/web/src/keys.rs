@@ -1,5 +1,6 @@
-//! The node's key file. It holds API keys that each have a dedicated session, and the node's trusted session,
-//! which acts on behalf of the API keys stored in the log.
+//! The web node's key file, which has two kinds of entries. An ordinary entry is a client's API key, with a
+//! gateway session of its own. The entry marked `trusted` is the node's own session, over which it sends the
+//! requests of all API keys that are stored in the replicated log instead of in this file.
 //!
 //! ```toml
 //! [desk-1]                 # the key's name in this node's log
@@ -130,7 +131,7 @@ impl ApiKeys {
         self.keys.get(&token)
     }
 
-    /// The keys of clients, and the node's own.
+    /// All entries of the key file: the clients' API keys, then the node's own trusted session.
     pub(crate) fn all(&self) -> impl Iterator<Item = &ApiKey> {
         self.keys.values().chain(&self.trusted)
     }

@@ -23,8 +23,9 @@ pub(crate) struct Currency {
 /// Each account's total by currency or instrument, including what is reserved for open orders.
 type Holdings<K> = BTreeMap<(AccountId, K), i128>;
 
-/// The balances of the configured accounts. Accounts that clients open are in the `wallet` module. Nothing is
-/// validated here, because the engine has already done so.
+/// The balances of the accounts that the exchange's configuration defines ("configured accounts"). Accounts
+/// that clients open through the API are in the `wallet` module. Nothing is validated here, because the
+/// engine has already done so.
 #[derive(Clone, Debug, Default)]
 pub struct Ledger {
     pub(crate) currencies: BTreeMap<CurrencyId, Currency>,
@@ -39,8 +40,8 @@ pub struct Ledger {
     pub(crate) corrected: Option<(TradeId, Price, Qty)>,
     /// The balance changes caused by the last event.
     pub(crate) movements: Vec<AccountMovement>,
-    /// The money that the last event's trade moved in client-opened accounts. Their balances are in the
-    /// wallet, so `balance` is 0 here.
+    /// The money that the last event's trade moved in accounts that clients opened through the API. The
+    /// `wallet` module tracks those accounts' balances, so each record's `balance` field is 0.
     pub(crate) settlements: Vec<AccountMovement>,
     pub(crate) markets: Markets,
     /// Accounts by owner: all configured accounts, and the client-opened ones that have had an order.
@@ -276,9 +277,9 @@ impl Ledger {
         }
     }
 
-    /// Reverses one side of a trade and books it again with the corrected terms. Each side has its own event,
-    /// and the order manager overwrites the old terms on the first, so they are saved in `corrected` for the
-    /// second.
+    /// Reverses one side of a trade and books it again with the corrected terms. A correction produces one
+    /// event for the buy side, then one for the sell side. `orders` overwrites the trade's old price and
+    /// quantity when it applies the first, so they are saved in `corrected` for use with the second.
     fn correct(&mut self, at: Nanos, trade_side: &TradeSide, orders: &OrderManager) {
         let known = orders.execution(trade_side.trade).map(|trade| (trade.trade, trade.price, trade.qty));
         let before = self

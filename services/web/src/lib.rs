@@ -40,8 +40,8 @@
 //!
 //! # Decisions
 //!
-//! - A batch is handed to the key's session as a unit. A failing gateway can therefore lose only a suffix of
-//!   the batch, and resending that suffix preserves the order.
+//! - A batch of orders is handed to the API key's gateway session as a unit. A failing gateway can therefore
+//!   lose only a suffix of the batch, and resending that suffix preserves the order.
 //! - The admin API sends the same instructions as the console, signed with the operator's key, so a web node
 //!   has no authority of its own to change the exchange. Each instruction takes a Raft round and stays in the
 //!   control log.

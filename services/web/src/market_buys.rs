@@ -1,8 +1,8 @@
 //! Tracks the price at which funds are reserved for each open market or stop buy, since rules version 6.
 //!
-//! No event carries this price, so this module repeats the engine's rule (docs/internals/matching.md): a
-//! waiting order reserves at its stop price or the reference price, and an order that is matching reserves
-//! nothing.
+//! No event carries this price, so this module repeats the engine's rule (docs/internals/matching.md). An
+//! order that waits for its trigger or for an auction reserves funds at its stop price or, if it has none, at
+//! the reference price. An order that matches immediately reserves nothing.
 
 use orders::{Books, OrderManager, OrderQueue, Outcome, keeps_priority};
 use std::collections::BTreeMap;
@@ -30,8 +30,9 @@ impl MarketBuys {
         if !books.market_orders_name_no_price() {
             if matches!(data, EventData::RulesActivated(body) if { body.rules }.market_buys_pay_their_cost())
             {
-                // Orders entered under the old rules stay reserved at their protection price. Save it now,
-                // because the books hide it once they apply this event.
+                // This event activates rules version 6. Market buys entered before it keep their funds
+                // reserved at their protection price, the worst price at which they may trade. Save that
+                // price now, because `books` hides it after applying the event.
                 let open = orders.open().filter(|order| is_market_buy(&{ order.view.terms }));
                 let priced = |id| Some((id, books.order(id)?.1.price));
                 self.0.extend(open.filter_map(|order| priced(order.view.order)));
@@ -51,8 +52,8 @@ impl MarketBuys {
                 let waits = is_stop || terms.time_in_force == TimeInForce::AtTheClose;
                 if waits || instrument.phase() != Phase::Continuous { estimate } else { Price(0) }
             }
-            // Release the reservation only in continuous trading. A stop triggered during a volatility
-            // interruption keeps waiting.
+            // In continuous trading, a triggered stop order matches at once and needs no reservation. During
+            // a volatility interruption it must wait for the auction, so its funds stay reserved.
             (EventData::Triggered(_), _) if instrument.phase() == Phase::Continuous => Price(0),
             (EventData::Replaced(_), Outcome::Changed { before, .. }) => {
                 let is_waiting_stop = is_stop && orders.order(id).is_some_and(|order| !order.triggered);

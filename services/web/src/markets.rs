@@ -18,8 +18,8 @@ pub(crate) struct Markets {
     /// The market terms of each instrument for which an event has carried them.
     terms: BTreeMap<InstrumentId, MarketTerms>,
     tiers: BTreeMap<ParticipantId, u8>,
-    /// The reserved fee rates of open buys. A rate is stored only if it differs from the highest one in the
-    /// instrument's [`InstrumentTerms`].
+    /// The fee rate at which funds are reserved for each open buy order. An order without an entry uses the
+    /// default: the higher of the maker and taker rates in the instrument's [`InstrumentTerms`].
     reserved_rates: BTreeMap<OrderId, i32>,
 }
 

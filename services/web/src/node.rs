@@ -504,8 +504,9 @@ impl EventHandler {
         self.checkpoints.write_last(position, || (state, vec![self.files]));
     }
 
-    /// Selects the binary protocol as soon as rules version 6 is active. FIX is selected only once the node
-    /// has caught up, because until then the activation may still lie ahead in the log.
+    /// Chooses the protocol for this node's gateway sessions. The binary protocol is chosen as soon as rules
+    /// version 6 is active. FIX is chosen only once the node has caught up with the log, because until then
+    /// an unread event may still activate that version.
     fn choose_protocol(&self, is_current: bool) {
         if *self.protocol.borrow() == Some(Protocol::Binary) {
             return;
@@ -566,8 +567,8 @@ impl EventHandler {
     }
 }
 
-/// Flushes the history records and index runs that are due, without holding the state lock during the writes.
-/// Also recomputes stale candles.
+/// Writes buffered history records and transfer index entries to disk if they are due, without holding the
+/// state lock during the writes. Also recomputes the candles that a trade bust or correction has made stale.
 pub(crate) fn write_due(state: &RwLock<ExchangeState>) {
     let pending = state.read().unwrap_or_else(PoisonError::into_inner).history.pending_writes();
     for mut write in pending {
@@ -631,10 +632,11 @@ impl FollowerNode for EventHandler {
 
     fn rest(&mut self, now: Nanos, received: Received) -> anyhow::Result<()> {
         if self.rebuilder.poll(now, &self.state) {
-            // The last checkpoint describes files that the rebuild has replaced. Reset the schedule, so that
-            // a new one is written even if no event follows.
+            // A rebuild has just replaced history files that the last checkpoint describes. Reset the
+            // checkpoint schedule, so that a new checkpoint is written even if no event follows.
             self.checkpoints = Checkpoints::of(&self.rebuilder.started, VERSION);
-            // Subscribers may be waiting for postings that the node lacked.
+            // Notify the subscribers of postings, who may be waiting for records that were missing before the
+            // rebuild.
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
             state.participants.iter().for_each(|owner| self.conflator.record_log(Topic::Postings(*owner)));
         }

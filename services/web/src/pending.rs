@@ -1,9 +1,9 @@
 //! Matches in-flight requests with their outcomes.
 //!
-//! An outcome has two sources, both committed. The faster one is the gateway's reports. The same events
-//! arrive from the loggers up to `timing.lead` later. Any logger can supply them, so they resolve the request
-//! if the gateway has died, or if it does not flag a request's last report. Whichever source comes first
-//! resolves the request, and the other is ignored.
+//! The web node learns each committed outcome twice: first from the gateway's reports, and then from the
+//! log's events, which the loggers deliver up to `timing.lead` (a configured delay) later. The events are the
+//! fallback if the gateway has died, or if it does not flag which report is a request's last. Whichever
+//! source comes first resolves the request, and the other is ignored.
 
 use crate::state::ExchangeState;
 use std::collections::BTreeMap;
@@ -56,7 +56,8 @@ pub(crate) enum RequestOutcome {
     EngineRejected {
         /// The reason.
         reason: RejectReason,
-        /// The order that has the ClOrdID already, or that the request was about; 0 if there is none.
+        /// The order that the request referred to or, for a duplicate ClOrdID, the order that already uses
+        /// the id. 0 if there is none.
         order: OrderId,
     },
     /// A gateway rejected the request, so it never reached the sequencer.
@@ -114,7 +115,7 @@ pub(crate) struct PendingRequest<'a, T = RequestOutcome> {
 }
 
 impl<T> PendingRequest<'_, T> {
-    /// Waits for the outcome. `None` if another request has taken this ClOrdID.
+    /// Waits for the outcome. Returns `None` if the request's entry was removed without being resolved.
     pub(crate) async fn outcome(&mut self) -> Option<T> {
         (&mut self.outcome).await.ok()
     }
@@ -287,9 +288,9 @@ impl OutcomeTracker {
         }
     }
 
-    /// Resolves the requests whose commands have no more events. `all` means that the event stream is idle,
-    /// so every command is complete. Under steady load it never is idle, so an event of a later command also
-    /// proves completion.
+    /// Resolves the requests whose commands will produce no more events. `all` means that the event stream is
+    /// idle, so every command is complete. Under steady load the stream is never idle, so a command also
+    /// counts as complete once an event of a later command has arrived.
     pub(crate) fn complete_requests(&mut self, state: &ExchangeState, all: bool, pending: &PendingRequests) {
         let last = self.command;
         self.incomplete.retain(|(key, number, order, command)| {

@@ -18,7 +18,8 @@ pub(crate) enum Client {
     Address(IpAddr),
     /// An API key, and its owner if that is a customer.
     Key(SessionId, Option<ParticipantId>),
-    /// All keys of a customer, which could otherwise multiply its rate by creating keys.
+    /// All API keys of one customer together. Without this shared limit, a customer could multiply its rate
+    /// by creating more keys.
     Customer(ParticipantId),
 }
 

@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 /// The delay before retrying a failed rebuild. It is retried even if no logger has the early events, because
 /// an operator may restore an archive.
 const RETRY_INTERVAL: Duration = Duration::from_secs(60);
-/// How often the node looks whether a reader has found damage.
+/// How often the node checks whether a read has found a corrupt history file, which calls for a rebuild.
 const CHECK_INTERVAL: Nanos = Nanos::SECOND;
 
 /// Starts a rebuild whenever the history needs one.
@@ -40,8 +40,9 @@ pub(crate) struct Rebuilder {
     running: Option<Rebuild>,
     /// The earliest time at which the next rebuild may start.
     due: Nanos,
-    /// Whether to check for gaps and files without checksums. The check is slow and only loading a checkpoint
-    /// introduces them, so it is skipped once it has passed.
+    /// Whether the history may still have gaps or files without checksums. Checking for them is slow, and
+    /// they can only come from the checkpoint loaded at startup. The check is therefore not repeated once it
+    /// has found none.
     may_be_incomplete: bool,
 }
 
@@ -106,7 +107,8 @@ struct Rebuild {
 }
 
 impl Rebuild {
-    /// Starts a rebuild if the state needs one, and has a directory for it.
+    /// Starts a rebuild if the state needs one. Returns `None` if it does not, if the node stores no history
+    /// on disk, or if the rebuild cannot be started.
     fn start(started: &Started, state: &ExchangeState, limits: &market::Limits) -> Option<Self> {
         let directory = state.history.directory()?.join(DIRECTORY);
         // Remove anything left by an earlier process. A failure here surfaces below, when the directory
@@ -137,7 +139,8 @@ impl Rebuild {
         Some(Self { shared, directory, clock: started.clock, paused_at: Nanos(0) })
     }
 
-    /// Returns whether the rebuild is over.
+    /// Lets the replay advance to the live state's position, and adopts the rebuilt history once the replay
+    /// has caught up. Returns whether the rebuild is over, successfully or not.
     fn poll(&mut self, state: &RwLock<ExchangeState>) -> bool {
         let place = state.read().unwrap_or_else(PoisonError::into_inner).place;
         self.shared.limit.store(place.outbound.0, Ordering::Release);
@@ -231,14 +234,16 @@ impl ExchangeState {
             || self.wallet.transfers.has_unchecked_files()
     }
 
-    /// Creates an empty state that records the history of the same owners, in `directory`.
+    /// Creates the empty state that a rebuild replays the events into. It records history for the same API
+    /// keys and participants as `self`, but writes its files to `directory`.
     pub(crate) fn for_rebuild(&self, limits: &market::Limits, directory: PathBuf) -> Self {
         let (traders, participants) = (self.traders.clone(), self.participants.clone());
         let mut state =
             Self { traders, participants, serves_customers: self.serves_customers, ..Self::new(limits) }
                 .with_history(directory);
         state.own_tokens = self.own_tokens.clone();
-        // Reuse the seed, so that the rebuilt index files are identical and earlier checkpoints stay valid.
+        // Reuse the hash seed of the live transfer index, so that the rebuilt index files are identical to
+        // the originals and earlier checkpoints stay valid.
         state.wallet.set_seed(self.wallet.transfers.seed());
         state.wallet.set_cluster(self.wallet.sent.cluster());
         state

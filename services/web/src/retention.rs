@@ -39,7 +39,8 @@ pub(crate) fn start(
             history::remove_before(&directory, Retention::History, now.since(kept))?;
         }
         let Some(before) = kept_postings.map(|kept| now.since(kept)) else { return Ok(()) };
-        // Archived postings stay readable, so there is no need to set aside those that later queries depend
+        // With an archive, postings removed here can still be read from it, so simply remove them all.
+        // Without one, `remove_old_postings` below must first save the old postings that later queries depend
         // on.
         if directory.join(archived::ARCHIVE).symlink_metadata().is_ok() {
             return history::remove_before(&directory, Retention::Postings, before);
@@ -56,7 +57,8 @@ pub(crate) fn start(
     })
 }
 
-/// Trims the log of each participant. An error in one log does not keep the others from being trimmed.
+/// Removes the postings older than `before` from each participant's history log. An error in one log does not
+/// keep the others from being trimmed.
 fn remove_old_postings(state: &RwLock<ExchangeState>, before: Nanos) -> io::Result<()> {
     let read = || state.read().unwrap_or_else(PoisonError::into_inner);
     let is_transit =

@@ -57,19 +57,22 @@ pub struct ExchangeState {
     pub(crate) participants: BTreeSet<ParticipantId>,
     /// The session and configured participant of each token in this node's key file.
     pub(crate) own_tokens: BTreeMap<TokenHash, (SessionId, ParticipantId)>,
-    /// Whether this node serves the API keys stored in the log. If so, each of them counts as a trader, and
-    /// every participant's history is kept, because any may get a key later.
+    /// Whether this node serves the API keys stored in the replicated log, in addition to those in its key
+    /// file. If so, each such key is added to `traders`, and every participant's history is kept, because any
+    /// participant may get a key later.
     pub(crate) serves_customers: bool,
     pub(crate) keyring: Keyring,
     /// Data for the admin API. Complete only if `serves_customers` is set.
     pub(crate) directory: Directory,
-    /// The requests that traders have executed in this trading day, used to recognise retries.
+    /// The order requests that this node's API keys have executed in this trading day, used to recognise
+    /// retries.
     pub(crate) executed: ExecutedRequests<ExecutedRequest>,
     /// When the trading day began. Checkpoints from release 0.3 or earlier lack this, so the checkpoint's own
     /// time is used instead.
     pub(crate) day_began: Nanos,
-    /// Identifies the last restore or forced recovery, after which event numbers may have been used again. It
-    /// is the log's hash chain at that point, or zero if this node knows of none.
+    /// Identifies the last restore from a backup or forced recovery. Either can discard the end of the log,
+    /// whose event numbers are then reused. The value is the log's chained hash at the restore, or zero if
+    /// this node knows of no restore.
     pub(crate) last_restore: Token,
     /// The history logs, which spill to disk.
     pub(crate) history: History,
@@ -193,8 +196,8 @@ impl ExchangeState {
         self
     }
 
-    /// Creates an empty state with the same traders and history directory. `self` must not have applied any
-    /// event.
+    /// Creates an empty state with the same API keys and history directory, into which a checkpoint can be
+    /// loaded. `self` must not have applied any event.
     pub(crate) fn begun_again(&self, limits: &market::Limits) -> Self {
         Self {
             wallet: self.wallet.clone(),
@@ -268,7 +271,8 @@ impl ExchangeState {
         }
     }
 
-    /// Records the data for later queries: public trades, and traders' requests, executions and movements.
+    /// Records an event's data for later queries: public trades and, for the API keys that this node serves,
+    /// their requests, executions and balance changes.
     fn record(&mut self, event: &Event<'_>, change: &Change, outcome: &Outcome) {
         let header = event.header();
         if let Some(trade) = change.trade.filter(|trade| trade.standing == TradeStatus::Done) {
@@ -441,8 +445,9 @@ impl ExchangeState {
         self.market.books().market_orders_name_no_price()
     }
 
-    /// The owner of an API key if it is a customer, meaning a participant created at runtime, and the active
-    /// rules give customers their own quotas.
+    /// The customer that owns an API key. A customer is a participant that was created at runtime instead of
+    /// in the configuration. Returns `None` for any other owner, or if the active rules version has no
+    /// per-customer quotas.
     pub(crate) fn customer_of(&self, key: SessionId) -> Option<wire::ParticipantId> {
         let owner = self.ledger.participant_of(key).filter(|owner| owner.0 >= wire::customers::FIRST_CREATED);
         owner.filter(|_| self.administered_rules().isolates_customers())
@@ -469,10 +474,12 @@ impl ExchangeState {
         self.keyring.sharing(session).filter(move |other| *other == session || is_same_owner(*other))
     }
 
-    /// The traders whose history must include this session's events.
+    /// The API keys served by this node whose history must include the events of `session`. Each key is
+    /// identified by its session at this node.
     pub(crate) fn traders_of(&self, session: SessionId) -> impl Iterator<Item = SessionId> {
-        // Also include this node's session for the same token if it has not logged on yet. Until it does,
-        // only the key file links the two sessions.
+        // `session` may belong to another web node that has the same API key. If this node's own session for
+        // that key has not logged on yet, the log does not show that the two share a token, so find it
+        // through the key file.
         let token = self.keyring.logon_token(session);
         let waiting = token.and_then(|token| self.own_tokens.get(&token)).filter(|(own, configured)| {
             let owner = self.ledger.participant_of(*own).unwrap_or(*configured);
@@ -482,7 +489,8 @@ impl ExchangeState {
         logged_on.chain(waiting.map(|(own, _)| *own))
     }
 
-    /// The owners whose history must include this session's events: its traders and its participant.
+    /// The owners whose history must include this session's events: the API keys that trade through it, and
+    /// its participant. Only owners whose history this node keeps are returned.
     pub(crate) fn owners_of(&self, session: SessionId) -> impl Iterator<Item = Owner> {
         let participant = self.ledger.participant_of(session).filter(|owner| self.keeps_past_of(*owner));
         self.traders_of(session).map(Owner::Key).chain(participant.map(Owner::Participant))
@@ -529,8 +537,8 @@ impl ExchangeState {
             self.by_session.range((session, *ALL.start())..=(session, *ALL.end())).map(|(_, order)| *order)
         };
         let mut owners = self.sessions_of(session).filter(|session| of(*session).next().is_some());
-        // Usually only one of the key's sessions has open orders. Merging is needed only while orders from
-        // before rules version 6 remain.
+        // An API key has one session per web node, but usually only one of them has open orders. Several
+        // lists need merging only while orders from before rules version 6 remain open.
         let (only, mut merged) = match owners.clone().count() {
             0 | 1 => (owners.next().map(of), Vec::new()),
             _ => (None, owners.flat_map(of).collect()),
@@ -615,8 +623,8 @@ impl ExchangeState {
         rests && !is_immediate(&terms) && self.is_command_complete(terms.instrument)
     }
 
-    /// Whether an instrument's book is settled. `false` means that the current command must have more events;
-    /// `true` does not prove that it has none.
+    /// Whether the current command appears to have finished matching in this instrument's book. `false` means
+    /// that more of its events must follow; `true` does not prove that none will.
     #[must_use]
     pub fn is_command_complete(&self, instrument: InstrumentId) -> bool {
         self.market.books().is_settled(instrument)

@@ -23,7 +23,8 @@ use wire::Nanos;
 pub(super) enum Access {
     /// No token is needed: the endpoint reveals nothing, or its body carries signatures.
     Public,
-    /// Every operator, including a sign-up service.
+    /// Every authenticated operator, including a sign-up service, whose only permission is to create
+    /// customers.
     AnyOperator,
     /// Operators with a permission other than `signup`. A sign-up service faces the internet, so its key must
     /// not reveal other customers' data.

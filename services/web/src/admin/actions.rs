@@ -45,8 +45,9 @@ pub(super) async fn perform<A: Action>(
     let (action, act) = (fields.into_struct::<A>()?, OperatorAction { by: operator.name, why });
     let (command, secret) = {
         let state = admin.app.state();
-        // A new exchange announces its rules version just after its first epoch starts. Until then, ask for a
-        // retry instead of reporting outdated rules.
+        // In a new exchange, the event that activates the rules version follows the very first event. Until
+        // it has arrived, ask the client to retry. Otherwise the check below would wrongly report that the
+        // rules are too old.
         if state.place.outbound.0 <= 1 {
             let then = "the exchange is being founded; try again";
             return Err(Problem::not_current(&admin.app.progress, admin.app.clock.now(), then));

@@ -1,4 +1,5 @@
-//! Instructions that await a second operator's approval, and instructions that were signed elsewhere.
+//! Handles instructions (operators' signed requests) that await a second operator's approval, and
+//! instructions that were signed outside this web node.
 //!
 //! Since rules version 7, pending instructions are stored in the log. Under earlier versions they are kept in
 //! this node's memory. Each can be downloaded as a file for `lockstep approve`.
@@ -33,7 +34,8 @@ const MAX_WAITING: usize = 1_000;
 
 type Waiting = BTreeMap<u64, (Instruction, SignedInstruction)>;
 
-/// Instructions that await approval in this node's memory, because they cannot be stored in the log.
+/// The instructions that await a second operator's approval but cannot be stored in the log, as is the case
+/// before rules version 7. They exist only in this node's memory.
 #[derive(Debug, Default)]
 pub(super) struct Approvals(Mutex<Waiting>);
 
@@ -158,7 +160,8 @@ pub(super) async fn approve(
     operator: Operator,
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
-    // A repeated approval takes the same path as the first. The supervisors do not execute it again.
+    // Also accept an instruction that is already approved, so that a retried approval gets the same response
+    // as the first. Resending it is safe, because the supervisors execute each instruction only once.
     let (instruction, signed) =
         find(&admin, &operator, &id, |id| admin.waiting(id..=id).pop().or_else(|| admin.approved(id)))?;
     if instruction.by == operator.name {

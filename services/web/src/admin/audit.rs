@@ -19,8 +19,8 @@ use wire::Nanos;
 
 /// The entries that are read at once.
 const ENTRIES_PER_READ: usize = 100;
-/// The most reads for one request, so that a search cannot delay an operator's halt. At this limit the page
-/// is returned short, with a cursor.
+/// The maximum number of history reads for one audit search, so that a long search cannot delay an urgent
+/// admin request such as a trading halt. At this limit, the entries found so far are returned with a cursor.
 const MAX_READS: usize = 100;
 
 answers! {
@@ -69,7 +69,8 @@ answers! {
 }
 
 impl AuditEntry {
-    /// Joins the records of one command. There is at least one, and the newest comes first.
+    /// Joins the audit records of one command into an entry. `records` must be non-empty and ordered newest
+    /// first.
     fn of(records: &[(u64, AuditRecord)]) -> Self {
         let AuditRecord { seq, at, act, .. } = records[0].1;
         let act = records.iter().map(|(_, record)| record.act).find(|act| !act.by.is_empty()).unwrap_or(act);
@@ -145,7 +146,8 @@ impl Search {
             }
             let Some(next) = found.next else { return Ok(Audit { entries, next: None }) };
             below = next;
-            // If earlier records are missing, return what was found, and let the next request get the error.
+            // The search has reached the oldest record that this node has. Return the entries found so far;
+            // the request for the next page will get the error about the missing records.
             if below <= log.begin() {
                 break;
             }

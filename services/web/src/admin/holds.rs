@@ -48,8 +48,9 @@ pub(super) async fn list(
     page.respond(Arc::clone(&admin.app), None).await
 }
 
-/// If an account could not be closed, adds the newest hold towards it to the error. Such a hold appears in
-/// none of the account's balances, so the account looks empty.
+/// If the engine refused to close an account that is still in use, extends the error with the newest open
+/// hold that would pay into the account. An incoming hold appears in none of the payee's balances, so the
+/// operator would otherwise see an account that looks empty.
 pub(super) fn name_blocking_holds(
     problem: Problem,
     reason: RejectReason,

@@ -17,7 +17,8 @@ use zerocopy::IntoBytes;
 
 /// The most decimals of an asset, and of a price.
 const MAX_DECIMALS: (u8, u8) = (18, 12);
-/// The most by which the quote asset's decimals may exceed the sum of the price and quantity decimals.
+/// A trade's value has as many decimals as price and quantity together. The quote asset may have at most this
+/// many decimals more than that.
 const MAX_SURPLUS_DECIMALS: u8 = 12;
 /// The length of the volatility auction that starts when a price leaves the corridor.
 const INTERRUPTION_MS: u32 = 120_000;
@@ -207,7 +208,8 @@ fn check_terms(terms: &InstrumentTerms, attached: &AttachmentBuffer) -> Result<(
 }
 
 impl ListInstrument {
-    /// The decimals of prices and of quantities, if every trade can be settled exactly with them.
+    /// The number of decimal places for the new instrument's prices and quantities. Fails unless the quote
+    /// asset can represent the value of every trade exactly.
     fn decimals(&self, context: &Context<'_>) -> Result<(u8, u8), Problem> {
         let for_price = self.price_decimals.unwrap_or_else(|| decimals_of(&self.tick));
         let for_qty = self.quantity_decimals.unwrap_or_else(|| decimals_of(&self.lot));

@@ -71,7 +71,8 @@ pub(crate) struct Admin {
     own_session: TrustedSession,
 }
 
-/// This node's trusted session, which acts for the API keys stored in the log.
+/// This web node's own gateway session, which the exchange trusts to send requests on behalf of the API keys
+/// stored in the log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TrustedSession {
     pub(crate) session: SessionId,

@@ -54,8 +54,9 @@ pub(super) struct SignIn {
 }
 
 pub(super) async fn sign_in(State(admin): State<Arc<Admin>>) -> Response {
-    // Fall back to the configured cluster id, so that operators can sign in and see the cluster's health even
-    // if no supervisor has ever been leader.
+    // The challenge names the cluster by the instance id that the leading supervisor reports. If none has
+    // reported yet, use the configured cluster id, so that operators can still sign in and see the cluster's
+    // health.
     let cluster = admin.control.known_instance().unwrap_or(admin.app.configuration.cluster_id());
     json(&SignIn {
         challenge: admin.has_operators().then(|| format!("{cluster}.{}", admin.app.clock.now().0)),

@@ -1,7 +1,7 @@
 //! The results of operators' recent commands, as this node has read them from the events.
 //!
-//! The supervisors execute an instruction once, so a repeated request causes no new event. Keeping the
-//! results lets any web node answer a repetition as the first request was answered.
+//! The supervisors execute each instruction only once, so a retried request causes no new event. Keeping the
+//! results lets any web node give a retry the same response as the original request.
 
 use std::collections::{BTreeMap, VecDeque};
 use tokio::sync::watch;
@@ -11,8 +11,9 @@ use wire::{AttachmentKind, Attachments, OperatorName};
 /// How many results are kept. Older ones are in the audit trail.
 const MAX_KEPT: usize = 20_000;
 
-/// A receipt's id and operator. Operators choose the ids, so the name keeps one operator's command from
-/// passing as the result of another's.
+/// Identifies a command by the id and operator in its receipt, the tag that the engine copies from a command
+/// to its result. Operators choose the ids, so without the name one operator's result could be mistaken for
+/// another's.
 type Key = (u64, OperatorName);
 
 #[derive(Debug)]
@@ -28,7 +29,8 @@ struct Table<T> {
     oldest_first: VecDeque<Key>,
 }
 
-/// The results of the latest commands that had a receipt.
+/// The results of recent operator commands, keyed by receipt: the tag that links a command to its result
+/// event.
 #[derive(Debug)]
 pub(super) struct RecentResults<T>(watch::Sender<Table<T>>);
 
@@ -76,8 +78,9 @@ impl<T: Clone> RecentResults<T> {
         }
     }
 
-    /// The signed instruction with this id, if it was proposed recently. A proposal's receipt has the
-    /// complement of that id: see [`cluster::SignedInstruction::proposal`].
+    /// The signed instruction with this id, if it was recently proposed for a second operator's approval. The
+    /// proposal is a command of its own, stored under the bitwise complement of the instruction's id: see
+    /// [`cluster::SignedInstruction::proposal`].
     pub(super) fn proposed(&self, id: u64) -> Option<Vec<u8>> {
         let table = self.0.borrow();
         let from_id = table.entries.range((!id, OperatorName::default())..);

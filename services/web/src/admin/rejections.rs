@@ -5,7 +5,8 @@ use axum::http::StatusCode;
 use wire::event::RejectReason;
 use wire::{CommandKind, ExtraCommandKind};
 
-/// What a reason means for a command of this kind.
+/// Explains to an operator what the engine's reject reason means for a command of this kind. Returns `None`
+/// if there is no prepared text for the reason.
 fn in_words(kind: u8, reason: RejectReason) -> Option<&'static str> {
     use CommandKind::{CorrectTrade, DefineCurrency, SetAccountStatus};
     use ExtraCommandKind::{

@@ -93,14 +93,18 @@ pub(super) struct Unsigned {
 /// Why the engine rejected a command, and a description of any negative balances that it would have left.
 type Rejection = (RejectReason, String);
 
-/// The results of recent commands, for the requests that wait for them and for their repetitions.
+/// The results of operators' recent commands. An admin request waits here for its result, and a retry of the
+/// request finds the same result.
 #[derive(Debug, Default)]
 pub(crate) struct Results(pub(super) RecentResults<Result<Outcome, Rejection>>);
 
 impl Results {
-    /// Stores the result of a command that has a receipt. The state must have applied the events already.
+    /// Stores the result of an operator's command, given all of its events. Returns `None` if no event
+    /// carries a receipt, the tag that links the result to an admin request. `state` must have applied the
+    /// events already.
     pub(crate) fn record(&self, events: &[Event<'_>], state: &ExchangeState) -> Option<()> {
-        // During an auction, an update of the indicative price can follow the event that has the receipt.
+        // Search for the event with the receipt. It is usually the command's last, but during an auction an
+        // update of the indicative price can follow it.
         let marked = events.iter().rfind(|event| event.attachments().value::<Receipt>().is_some())?;
         let attached = marked.attachments();
         if let Ok(EventData::AdministrationRefused(body)) = marked.data() {
@@ -138,7 +142,8 @@ pub(super) fn summarize(texts: impl Iterator<Item = String>) -> String {
 }
 
 impl Admin {
-    /// Signs a command and sends it, or has it wait for a second operator.
+    /// Wraps an operator's command in a signed instruction and sends it to the supervisors. If the command
+    /// needs a second operator's approval, it is stored as pending instead of being executed.
     pub(super) async fn execute(
         &self,
         operator: &Operator,
@@ -188,8 +193,9 @@ impl Admin {
         Outcome { status, summary: self.describe(instruction), ..Outcome::default() }
     }
 
-    /// The cluster id to put in an instruction. Signed instructions use the instance id, so that they cannot
-    /// be replayed between this cluster and a rehearsal with the same name and operators.
+    /// The cluster id to put in an instruction. If instructions are signed, this is the id of the running
+    /// cluster instance instead of the configured id. Otherwise an instruction could be replayed between this
+    /// cluster and a rehearsal copy with the same name and operators.
     async fn cluster_to_sign_for(&self) -> Result<u64, Problem> {
         if !self.has_operators() {
             return Ok(self.app.configuration.cluster_id());
@@ -200,7 +206,8 @@ impl Admin {
         })
     }
 
-    /// Writes an instruction into the log as a proposal, or keeps it here if the log cannot hold it.
+    /// Stores an instruction until a second operator approves it. It is written to the replicated log as a
+    /// proposal if possible, and otherwise kept in this node's memory.
     async fn await_approval(
         &self,
         instruction: &Instruction,
@@ -236,15 +243,17 @@ impl Admin {
             .unwrap_or_else(|| exchange_schema::format_any_command(&command))
     }
 
-    /// Sends a signed instruction and waits for its result, or has it wait for a second operator.
+    /// Sends a signed instruction and waits for its result. If the supervisors require a second operator's
+    /// signature, stores the instruction as pending approval instead.
     pub(super) async fn send(
         &self,
         instruction: &Instruction,
         signed: SignedInstruction,
     ) -> Result<Outcome, Problem> {
         let delivered = self.deliver(instruction, signed.clone()).await;
-        // Remove the pending approval only if the outcome is known. Otherwise it can safely be approved
-        // again, because the supervisors execute an instruction at most once.
+        // If the instruction was awaiting approval, remove it from the pending list only once its outcome is
+        // known. After an unknown outcome it stays, and can safely be approved again, because the supervisors
+        // execute an instruction at most once.
         if matches!(&delivered, Ok(Some(_)) | Err(Problem { code: Code::Rejected, .. })) {
             self.approvals.remove(self.app.clock.now(), instruction.id);
         }

@@ -257,8 +257,9 @@ pub(crate) fn movements_of(
     })
 }
 
-/// Whether a participant's movements are read from its statement, and not from the log of its configured
-/// (numbered) accounts. The two have different cursors.
+/// Chooses the source for listing a participant's balance changes ("movements"). Returns true for its
+/// statement, which covers all its accounts, and false for the history log that covers only its configured
+/// (numbered) accounts. The two sources have different cursors.
 pub(super) fn lists_statement(state: &ExchangeState, owner: ParticipantId, has_all: bool) -> bool {
     let first = state.ledger.trading_accounts(owner).next();
     has_all || first.is_none_or(|first| state.ledger.owner_of(first).is_none())

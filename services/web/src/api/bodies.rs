@@ -34,8 +34,8 @@ pub(crate) async fn read(State(app): State<Arc<App>>, request: Request, next: Ne
     if body.is_end_stream() {
         return next.run(Request::from_parts(parts, body)).await;
     }
-    // Grant the larger limit only to authenticated clients, so that anonymous ones cannot make the node
-    // buffer that much.
+    // Batch endpoints accept larger bodies, but only from authenticated clients, so that anonymous ones
+    // cannot make the node buffer that much.
     let has_key =
         || guard::token(&parts.headers).is_some_and(|token| super::Trader::authenticate(&app, token).is_ok());
     let is_bulk = [wallet::bulk::PATH, wallet::links::STEPS_PATH].contains(&parts.uri.path());

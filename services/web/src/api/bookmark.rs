@@ -1,12 +1,12 @@
-//! Ties the cursors and ids of a response to one history of the log.
+//! Lets a client detect that a restore of the cluster has invalidated its pagination cursors and ids.
 //!
 //! A restored cluster uses ids and record numbers again, so an old cursor would silently skip or repeat
-//! records. Every successful read therefore carries a bookmark, which names the log that the node had when
-//! it answered. A client sends the bookmark back with its cursor, and gets `historyLost` if a restore has
-//! undone any part of that log.
+//! records. Every successful read therefore carries a bookmark, which identifies the last event that the node
+//! had applied when it answered. A client sends the bookmark back with its cursor, and gets `historyLost` if
+//! a restore has discarded that event.
 //!
-//! The bookmark is a header because released clients may parse cursors as numbers, released servers reject
-//! unknown parameters, and a CSV table has no place for another field.
+//! The bookmark is a header because clients of earlier releases may parse cursors as numbers, servers of
+//! earlier releases reject unknown parameters, and a CSV table has no place for another field.
 
 use super::fields::whole;
 use super::problem::{Code, Problem};
@@ -20,7 +20,7 @@ use transit::{Position, Token};
 use wire::Nanos;
 
 const HEADER: HeaderName = HeaderName::from_static("lockstep-bookmark");
-/// The header as errors spell it.
+/// The header's name as it is spelled in error responses.
 const FIELD: &str = "Lockstep-Bookmark";
 
 /// The last event that a node had applied, with its timestamp.
@@ -61,10 +61,13 @@ impl Bookmark {
         }
     }
 
-    /// Returns `None` while this node may merely lag behind the node that wrote the bookmark. The timestamp
-    /// tells lag from loss, because a reader of public trades has no key with which to probe the log.
+    /// Whether the bookmarked event is in this node's log, or was lost in a restore. Returns `None` while
+    /// this node may simply not have received it yet. The event counts as lost once this node has applied
+    /// events with a later timestamp. Sending a probe request through the log would also rule out lag, but
+    /// that needs an API key, which readers of public data lack.
     fn has_survived(self, state: &ExchangeState) -> Option<bool> {
-        // A node without API keys tracks no histories, but still knows whether there ever was a restore.
+        // If there has never been a restore, comparing event numbers is enough. This also works on a node
+        // without API keys, which does not maintain the wallet state that is consulted below.
         if state.last_restore == Token(0) && state.place.outbound.0 >= self.position.seq {
             return Some(true);
         }
@@ -77,7 +80,8 @@ impl Bookmark {
         let Position { history, seq } = state.wallet.sent.links.position(state.place.outbound);
         // A cache must not answer a request whose bookmark no node has checked.
         response.headers_mut().append(VARY, HeaderValue::from_name(HEADER));
-        // Histories have no identity before rules version 6.
+        // `history` is the id that distinguishes the log before a restore from the log after it. Before rules
+        // version 6 there is no such id, so no bookmark is sent.
         if history != Token(0) {
             let text = format!("{}-{seq}-{}", String::from(history), state.history.time.0);
             let value = HeaderValue::try_from(text).expect("hexadecimal digits and hyphens are valid");

@@ -127,8 +127,9 @@ pub(super) struct RequestedOrder {
     /// The quantity is 0 if the order is sized by `amount`; the engine then computes it.
     pub(super) terms: Terms,
     pub(super) amount: Option<Money>,
-    /// Whether self-trade prevention came from the participant's default. The default may change between
-    /// retries, so it is then ignored when comparing them.
+    /// Whether the request omitted the self-trade prevention mode, so that the participant's default was
+    /// used. The default may change before a retry, so the mode is then ignored when comparing the retry with
+    /// the original.
     has_default_self_trade: bool,
 }
 

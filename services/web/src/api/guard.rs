@@ -100,8 +100,8 @@ impl Admission {
     }
 }
 
-/// Fails while this node's state is stale, since clients would mistake it for the current one. A read also
-/// waits until the state reflects all earlier responses (read your writes).
+/// Fails while this node has not caught up with the cluster, so that clients do not mistake stale data for
+/// current data. A read also waits until the state reflects all earlier responses (read your writes).
 pub(super) async fn check_current(app: &App, is_read: bool) -> Result<(), Problem> {
     let now = app.clock.now();
     if app.progress.is_current(now) && (!is_read || AnsweredOrders::arrived(app).await) {
@@ -157,12 +157,14 @@ fn share(headers: &mut HeaderMap, origin: HeaderValue) {
 /// A client with a valid token that is within its rate limit.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Trader {
-    /// The API key's id in the log, or, for a key from the key file, this node's session for it.
+    /// Identifies the API key. For a key stored in the replicated log, this is the key's id. For a key in
+    /// this node's key file, it is the id of the key's gateway session.
     pub(crate) session: SessionId,
     pub(crate) token: TokenHash,
     pub(crate) scopes: Scopes,
     customer: Option<ParticipantId>,
-    /// The header `First-Attempt-Day` of the request, if it has one.
+    /// The trading day in which the client first tried this request, if it sent the `First-Attempt-Day`
+    /// header.
     pub(super) first_attempt: Option<Nanos>,
 }
 

@@ -1,11 +1,13 @@
-//! Detects that a restore has undone a list cursor that comes without a bookmark.
+//! Detects pagination cursors that a restore of the cluster has invalidated. This is the fallback for clients
+//! that do not send the `Lockstep-Bookmark` header.
 //!
-//! An `after` beyond the end of its list would get empty pages until the list has grown past it, and the
-//! client would miss those records. Such a cursor may also come from a web node that is ahead of this one, so
-//! a probe through the log first rules out lag. Only requests with an API key can send a probe.
+//! A restore can shorten a list, leaving a client's `after` cursor beyond its end. The client would get empty
+//! pages until the list has grown past the cursor, and miss the records in between. Such a cursor may also
+//! come from a web node that is ahead of this one. To rule that out, this node first catches up, by sending a
+//! probe request through the log and waiting for its event. Only requests with an API key can send a probe.
 //!
-//! `before` is not checked. Released clients pass an arbitrary large value to start at the newest record, and
-//! a `before` beyond the end skips nothing.
+//! `before` is not checked. Clients of earlier releases pass an arbitrary large value to start at the newest
+//! record, and a `before` beyond the end skips nothing.
 
 use super::bookmark::Bookmark;
 use super::fields::Fields;
@@ -41,11 +43,14 @@ impl List {
         let mut fields = Fields::of_query(query)?;
         let Cursor::After(after @ 1..) = Cursor::read(&mut fields)? else { return Ok(()) };
         let has_all = matches!(self, Self::Movements(_)) && includes_all(&mut fields)?;
-        // A bookmark is exact, and has been checked already. Probes need rules version 6.
+        // Skip the check if the request has a `Lockstep-Bookmark` header, which detects a restore exactly and
+        // has been verified already. Also skip it before rules version 6, where this node cannot send the
+        // probe request that rules out its own lag.
         if Bookmark::of_request(headers)?.is_some() || !app.state().has_rules_6() {
             return Ok(());
         }
-        // Without a restore no cursor can be stale, and a released client may pass any trade's id.
+        // If there has never been a restore, no cursor can be stale. Accept even one beyond the end of the
+        // list, because clients of earlier releases may pass any trade's id as `after`.
         if app.state().last_restore.0 == 0 {
             return Ok(());
         }
@@ -73,7 +78,8 @@ impl List {
 /// The highest cursor that a list can have issued so far.
 enum End {
     At(u64),
-    /// The last record may be on disk, so it is read only after the state lock has been released.
+    /// The end is the trade id of the last execution in this log. That record may be on disk, so it is read
+    /// only after the state lock has been released.
     LastTradeOf(Box<LogView<HistoricExecution>>),
     Unknown,
 }
@@ -89,7 +95,8 @@ impl End {
         match self {
             Self::At(end) => cursor > *end,
             Self::LastTradeOf(log) if log.end() == 0 => cursor > 0,
-            // An unreadable record proves no loss. If the page needs that record, its own read will fail.
+            // If the last record cannot be read, assume that the cursor is valid. Should the requested page
+            // need that record, reading the page will report the error.
             Self::LastTradeOf(log) => {
                 let last = log.get(log.end() - 1).ok().flatten();
                 last.is_some_and(|last| cursor > { last.trade }.0)
@@ -99,7 +106,8 @@ impl End {
     }
 }
 
-/// Fails if `after` is still beyond the list's end after `barrier`, which is awaited only when necessary.
+/// Fails with `historyLost` if the cursor `after` is beyond the list's end. Before failing, awaits `barrier`,
+/// which lets this node catch up with the log, and checks again.
 async fn check_reached(
     after: u64,
     end: impl Fn() -> End,

@@ -22,7 +22,8 @@ use std::time::Duration;
 use utoipa::ToSchema;
 use wire::{InstrumentId, Nanos};
 
-/// How many times a book read is attempted while a command has been only partly applied to the book.
+/// A request for the order book waits while only some of a command's events have been applied to it. After
+/// this many polls, the book is returned anyway.
 const MAX_POLLS: u32 = 20;
 const POLL_INTERVAL: Duration = Duration::from_micros(500);
 /// The most levels of each side in a response, and the default.
@@ -322,7 +323,8 @@ fn last_candles(
     limit: usize,
 ) -> io::Result<Vec<Candle>> {
     let (resolution, parts) = interval.parts();
-    // Read parts for one extra candle, so that the oldest returned candle is complete.
+    // Each returned candle is merged from `parts` stored candles. Read enough for one more than `limit`, so
+    // that the oldest returned candle is complete.
     let wanted = (limit + 1) * parts + app.state().amendments.empty_candles(instrument, resolution);
     let (mut found, log) = {
         let state = app.state();
@@ -334,8 +336,9 @@ fn last_candles(
     if found.len() < wanted && found.last().is_none_or(|oldest| oldest.begin > period.start) {
         let below = log.partition_point(&|candle| candle.begin >= period.end)?;
         let older = log.page(below, wanted - found.len(), period.start, &|_| true, &|_, _| false)?;
-        // Candles have no cursor that could signal a truncated result. A query without `startTime` gets the
-        // retained candles, but one that reaches back before them must fail.
+        // Older candles may be unavailable, and the response has no cursor that could signal a truncated
+        // result. A query without `startTime` just gets the candles that retention has kept, but a query that
+        // reaches back further must fail.
         let needs_all = period.start != Nanos(0) || log.missing_until().is_some();
         if older.next.is_some() && needs_all && found.len() + older.records.len() < wanted {
             return Err(log.error_before_begin());
@@ -356,8 +359,8 @@ fn first_candles(
     limit: usize,
 ) -> io::Result<Vec<Candle>> {
     let (resolution, parts) = interval.parts();
-    // Read parts for one extra candle, since the first parts may belong to a candle that starts before the
-    // period.
+    // Each returned candle is merged from `parts` stored candles. Read enough for one more than `limit`,
+    // since the first stored candles may merge into one that starts before the period and is dropped.
     let wanted = (limit + 1) * parts + app.state().amendments.empty_candles(instrument, resolution);
     let (recent, log) = {
         let state = app.state();

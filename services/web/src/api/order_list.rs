@@ -14,8 +14,8 @@ use utoipa::ToSchema;
 use wire::event::OrderView;
 use wire::{InstrumentId, Nanos};
 
-/// Added to a record index to form a cursor into the finished orders. It exceeds every order id, which is
-/// what cursors into the open orders are.
+/// Distinguishes the two kinds of pagination cursor. A cursor into the open orders is an order id, which is
+/// always below this value. A cursor into the finished orders is this value plus a record index.
 pub(super) const FINISHED: u64 = 1 << 62;
 
 /// Which orders are listed.

@@ -573,8 +573,8 @@ pub(super) async fn batch(
     let mut fields = Fields::of_body(&body)?;
     let requests = fields.objects("requests", &BATCH)?;
     fields.finish()?;
-    // Admission has already charged one request. Cap the cost at one second's allowance, or a batch larger
-    // than the rate could never pass.
+    // Charge each request in the batch to the rate limit, except for the one that was charged on arrival. Cap
+    // the cost at one second's allowance, or a batch larger than the rate could never pass.
     let count = u32::try_from(requests.len()).unwrap_or(u32::MAX).min(app.settings().max_key_rate);
     trader.count(&app, count - 1)?;
     // Each future sends its request on its first poll, unless it has to wait. `join_all` polls them in batch

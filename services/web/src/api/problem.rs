@@ -199,8 +199,8 @@ impl Problem {
     /// The error for a string that is not a valid id or account name.
     pub(crate) fn of_id(field: &'static str, text: &str) -> Self {
         let detail = format!("{field} has 1 to {MAX_ID_LEN} bytes, and no control characters");
-        // OpenAPI limits the length in characters, not bytes. A string that satisfies the schema but has too
-        // many bytes gets 422 instead of 400.
+        // The length limit is in bytes, but the OpenAPI schema can only state it in characters. A string that
+        // satisfies the schema is not malformed, so if it has too many bytes it gets 422 instead of 400.
         let is_as_described =
             (1..=MAX_ID_LEN).contains(&text.chars().count()) && !text.contains(char::is_control);
         if is_as_described {

@@ -81,8 +81,9 @@ impl RequestQueue {
 impl Turn {
     /// Executes the request once all earlier requests for the same order have completed.
     ///
-    /// If the exchange did not respond to one of those, this request fails without being sent: the earlier
-    /// one may still take effect, so the order's terms are unknown. Failing early also bounds the wait.
+    /// If the exchange did not respond to one of the earlier requests, this request fails without being sent:
+    /// the earlier one may still take effect, so the order's terms are unknown. Failing early also bounds the
+    /// wait.
     pub(crate) async fn run<T>(
         mut self,
         request: impl Future<Output = Result<T, Problem>>,

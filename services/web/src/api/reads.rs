@@ -13,8 +13,9 @@ use axum::response::{IntoResponse, Response};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-/// The response bytes that count as one request, for clients with and without an API key. At the default
-/// rates, a customer or IP address gets 6 to 8 MB a second, about a fifth of the read thread's throughput.
+/// The number of response bytes that the read rate limit counts as one request: first for clients with an API
+/// key, then for clients without one. At the default rates, a customer or IP address gets 6 to 8 MB a second,
+/// about a fifth of the read thread's throughput.
 const BYTES_PER_REQUEST: [u64; 2] = [4 << 10, 32 << 10];
 /// The cost of a byte of CSV relative to a byte of JSON.
 const TABLE_FACTOR: u64 = 4;

@@ -69,7 +69,7 @@ impl ExchangeFrontend {
         Ok(gateway)
     }
 
-    /// Requires a password of every Logon, which `verifier` checks.
+    /// Requires every Logon to carry a password, and uses `verifier` to check it.
     #[must_use]
     pub fn with_passwords(mut self, verifier: Box<dyn PasswordVerifier + Send>) -> Self {
         self.sessions.require_passwords();

@@ -46,7 +46,7 @@ pub(crate) struct BinaryConnection {
     last_report: u64,
     /// The `Synchronized` message to send once all reports up to the logon have been delivered.
     synchronized: Option<Synchronized>,
-    /// Results of one batch that are not written yet.
+    /// Consecutive results of one ledger batch, collected here so that they can be sent in one message.
     results: LedgerResults,
 }
 
@@ -73,7 +73,7 @@ impl BinaryConnection {
         if let State::Closing(why) = self.state { Some(why) } else { None }
     }
 
-    /// The number of the last message that was read.
+    /// The number of the last message read from the client, counted per connection.
     pub(crate) fn received(&self) -> u64 {
         self.connection.received()
     }
@@ -159,11 +159,13 @@ impl BinaryConnection {
         if self.state != State::LogonPending {
             return None;
         }
-        // Ignore a report number that is ahead of the log. It comes from a history that has since been lost.
+        // The client's Logon names the last report that it received. Ignore that number if it is not below
+        // this logon's own report number: it must come from a log history that has since been lost.
         let named = u32::try_from(self.last_report).ok().map(ReportSeq).filter(|named| *named < opened);
         let after = named.filter(|named| named.0 > 0).unwrap_or(delivered);
-        // A client that gives no report number may have lost any report already sent. Its replay is then
-        // complete only if nothing was delivered, or on the session's first logon, which produces two events.
+        // `complete` tells the client that it has missed no report. A client that gives 0 as its last report
+        // may have lost any report sent so far. For such a client, the flag is set only if nothing was ever
+        // delivered, or on the session's first logon (which itself uses up to two report numbers).
         let complete = named.is_some_and(|named| named.0 > 0 || delivered.0 == 0 || opened.0 <= 2);
         self.state = State::Active;
         self.synchronized = Some(Synchronized { last_report: opened.0.into(), complete });
@@ -177,7 +179,8 @@ impl BinaryConnection {
         }
     }
 
-    /// Sends `Synchronized` once `delivered`, the last report sent, has reached the logon.
+    /// Sends `Synchronized`, which tells the client that it has caught up, once all reports up to its logon
+    /// have been sent. `delivered` is the number of the last report sent.
     #[inline]
     pub(crate) fn handle_delivered(&mut self, now: Nanos, delivered: ReportSeq) {
         if let Some(synchronized) =
@@ -187,7 +190,8 @@ impl BinaryConnection {
         }
     }
 
-    /// Marks the replay as incomplete, because no log retains some of the missed reports.
+    /// Called when some of the reports that the client missed are in no log any more. The pending
+    /// `Synchronized` message will tell the client that its replay is incomplete.
     pub(crate) fn handle_lost_reports(&mut self) {
         self.synchronized.iter_mut().for_each(|message| message.complete = false);
     }
@@ -229,8 +233,8 @@ impl BinaryConnection {
         time: Nanos,
         result: LedgerResult,
     ) {
-        // Also start a new message at a batch's first result, because consecutive batches may use the same
-        // token.
+        // Each message holds the results of one batch. A changed token shows that a new batch has begun, but
+        // consecutive batches may use the same token, so also check for a batch's first result.
         if self.results.token != token || result.number == 1 && result.leg <= 1 {
             self.write_results(now);
         }
@@ -264,8 +268,8 @@ impl BinaryConnection {
         }
     }
 
-    /// When the client counts as silent: after one heartbeat interval plus 20% for transmission time, as in
-    /// FIX.
+    /// The time at which the client is considered unresponsive: one heartbeat interval after its last input
+    /// or our heartbeat request, plus 20% for transmission time, as in FIX.
     fn silence_deadline(&self) -> Nanos {
         let since = self.probed_at.unwrap_or(self.connection.received_at());
         since.saturating_add(Nanos(self.heartbeat_interval.0 / 5 * 6))

@@ -39,7 +39,7 @@ use zerocopy::IntoBytes;
 /// The `client_seq` of every binary request. The log tracks only FIX sequence numbers.
 pub(crate) const CLIENT_SEQ: u32 = 0;
 
-/// Why a message does not become a command.
+/// Why the gateway rejects a client's message instead of turning it into a command.
 pub(crate) struct Invalid {
     pub(crate) code: RejectCode,
     pub(crate) text: String,
@@ -56,11 +56,12 @@ pub(crate) struct RequestReader<'a> {
     pub(crate) session: SessionId,
     /// The self-trade prevention mode for orders that do not specify one.
     pub(crate) self_trade: SelfTrade,
-    /// Whether batches ask for compact events.
+    /// Whether to ask the engine to report a ledger batch in compact events, which each hold several
+    /// transfers.
     pub(crate) compact_events: bool,
     pub(crate) rules: Rules,
     pub(crate) accounts: &'a DefaultAccounts,
-    /// Receives the command's attachments.
+    /// Receives the command's attachments: the optional fields that follow its fixed-size body.
     pub(crate) attached: &'a mut AttachmentBuffer,
 }
 
@@ -277,7 +278,8 @@ impl RequestReader<'_> {
         }
     }
 
-    /// The client order id by which a cancel or replace names its order.
+    /// Returns the client order id of the order that a cancel or replace refers to. If the request also gives
+    /// the exchange's order id, that is attached to the command and the client order id may be empty.
     fn original(&mut self, order: OrderId, text: &Text) -> Result<ClOrdId, Invalid> {
         if order == OrderId(0) {
             return self.id("originalId", text);
@@ -592,8 +594,8 @@ pub(crate) fn read_logon(
         return Err(format!("heartbeatSeconds must be {min_heartbeat_secs} to {max_heartbeat_secs}"));
     }
     match (logon.cancel_when, logon.cancel_after_ms) {
-        // Treat `Never` as unspecified, because it is encoded as 0 and generated encoders leave unset fields
-        // at 0.
+        // Treat `Never` as unspecified and use the configured policy. `Never` is encoded as 0, which is also
+        // what a client's generated SBE encoder sends for a field that was not set.
         (None, 0) | (Some(CancelWhen::Never), _) => Ok(configured),
         (Some(when), after_ms @ ..=CancelOnDisconnect::MOST_AFTER_MS) => {
             Ok(CancelOnDisconnect { when, reserved: 0, after_ms })

@@ -13,15 +13,16 @@ use wire::{Attachments, Event, EventData, ExtraEvent, Nanos, NodeId, Outbound, P
 pub(crate) struct RestoredState {
     /// The position of the snapshot.
     pub(crate) at: Position,
-    /// The last event.
+    /// The number of the last event that the snapshot covers.
     pub(crate) outbound: Outbound,
     /// The timestamp of the last committed frame.
     pub(crate) timestamp: Nanos,
-    /// The last command of this gateway.
+    /// The id of this gateway's last command that the snapshot covers, if any.
     pub(crate) last_command: Option<CommandId>,
     pub(crate) instruments: Instruments,
     pub(crate) accounts: DefaultAccounts,
-    /// The definitions that are compared with the configuration.
+    /// The reference data as the log defines it, kept so that the gateway can compare it with its
+    /// configuration.
     pub(crate) definitions: Definitions,
 }
 

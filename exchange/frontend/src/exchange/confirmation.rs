@@ -1,15 +1,16 @@
 //! Decides which delivered events may be added to the used-id index.
 //!
 //! Clients get each event from whichever engine publishes it first. Index entries are permanent, however, so
-//! the index is stricter. It accepts the hot engine's events immediately, but the successor's only after
-//! another engine has computed the same digest. This module does no I/O.
+//! the index is stricter. It accepts the events of the hot (leading) engine immediately. Events from the
+//! successor (the standby engine) are accepted only once they are confirmed, which means that another engine
+//! has computed the same state digest. This module does no I/O.
 
 use cluster::{HotEngine, Message, Role};
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId, Seq, Term};
 
-/// Waiting events are dropped after this long without a confirmation. Engines compare digests with every
-/// heartbeat.
+/// How long a standby engine's events may wait for another engine to confirm them before they are dropped
+/// instead of indexed. Confirmation is normally quick, since engines compare digests with every heartbeat.
 const PATIENCE: Nanos = Nanos::SECOND;
 
 /// The confirmation state of one engine process.
@@ -21,9 +22,10 @@ struct Engine {
     hot_in: Option<Term>,
     /// The engine's events are confirmed up to the command with this sequence number.
     confirmed: Seq,
-    /// The originating command of the last event delivered from this engine while it was not hot.
+    /// The sequence number of the command behind the last event that the gateway delivered from this engine
+    /// while it was a standby.
     delivered: Seq,
-    /// Since when this engine's events have been waiting with no progress in confirmation.
+    /// When this engine's unconfirmed events began to wait. Reset whenever `confirmed` advances.
     waits_since: Option<Nanos>,
 }
 
@@ -33,7 +35,8 @@ impl Engine {
     }
 }
 
-/// What a gateway knows of the engines whose events it has delivered.
+/// Tracks, for each engine, how far the events that the gateway delivered from it are confirmed and may
+/// therefore be added to the used-id index.
 #[derive(Debug, Default)]
 pub(crate) struct Confirmations {
     hot: Option<HotEngine>,
@@ -41,7 +44,8 @@ pub(crate) struct Confirmations {
 }
 
 impl Confirmations {
-    /// Notes a delivered event. Returns whether that lowers [`Confirmations::limit`].
+    /// Records that the gateway delivered an event from `engine`, caused by the command `cause`. Returns true
+    /// if it is that engine's first event to await confirmation, which may lower [`Confirmations::limit`].
     pub(crate) fn handle_event(&mut self, engine: NodeId, term: Term, cause: Seq) -> bool {
         if self.hot.is_some_and(|hot| hot.engine == engine) {
             return false;

@@ -67,11 +67,12 @@ impl Instrument {
 pub(crate) struct Instruments {
     by_symbol: HashMap<Symbol, InstrumentId, FxBuildHasher>,
     by_id: BTreeMap<InstrumentId, Instrument>,
-    /// A currency is defined before the instruments that use it.
+    /// All currencies. The log defines a currency before any instrument that uses it, so `define` finds it
+    /// here.
     currencies: BTreeMap<CurrencyId, Currency>,
     /// The version of the rules that engines follow.
     pub(crate) rules: Rules,
-    /// Start of the present trading day; 0 if it is not known.
+    /// The start of the current trading day, or 0 if it is not known.
     pub(crate) day_began: Nanos,
 }
 
@@ -153,7 +154,8 @@ pub(crate) struct DefaultAccounts {
     participants: HashMap<SessionId, ParticipantId, FxBuildHasher>,
     /// Each participant's account with the lowest number.
     accounts: HashMap<ParticipantId, AccountId, FxBuildHasher>,
-    /// The sessions that may act for API keys, and the token that each must show.
+    /// The trusted sessions, which may send requests on behalf of API keys. Each maps to the hash of the
+    /// token that it must present at logon.
     trusted: HashMap<SessionId, TokenHash, FxBuildHasher>,
     /// The sessions that operators have created.
     pub(crate) created: BTreeMap<SessionId, (CompId, SessionLogin)>,
@@ -174,7 +176,8 @@ impl DefaultAccounts {
         };
     }
 
-    /// The token that a session must show, if it is a trusted one.
+    /// If `session` is trusted to act on behalf of API keys, returns the hash of the token that it must
+    /// present at logon.
     #[inline]
     pub(crate) fn trusted_token(&self, session: SessionId) -> Option<TokenHash> {
         self.trusted.get(&session).copied()

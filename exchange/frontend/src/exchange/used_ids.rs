@@ -29,7 +29,7 @@ pub trait UsedIdIndex: Send {
     /// `None` if the index is not available.
     fn refresh(&mut self) -> Option<Seq>;
 
-    /// Looks up an id of a session or participant.
+    /// Looks up whether `owner`, a session or a participant, has already used `id`.
     fn find(&self, owner: IdOwner, id: ClOrdId) -> IdLookup;
 
     /// Looks up the id of a ledger request. Also returns the original response, if the index has it.
@@ -141,10 +141,12 @@ fn ids_of(request: &Request) -> Option<(IdOwner, ClOrdId, Option<ClOrdId>)> {
 #[derive(Default)]
 pub(crate) struct UsedIds {
     index: Option<Box<dyn UsedIdIndex>>,
-    /// The log sequence number up to which the gateway knows each session's participant. The index may be
+    /// The log sequence number up to which the gateway knows which participant each session belongs to.
+    /// Ledger ids are looked up per participant, so a lookup is valid only up to here, even if the index is
     /// further ahead.
     known_owners: Seq,
-    /// The already used ids found by the latest ledger lookup, with their original responses.
+    /// The ids in the latest ledger request that turned out to be used already, each with the response to its
+    /// first use.
     recalled: Vec<RecalledId>,
     /// A reusable buffer for [`UsedIds::prefetch`].
     coming: Vec<ClOrdId>,
@@ -194,8 +196,8 @@ impl UsedIds {
             && self.index.as_ref().is_some_and(|index| index.is_behind())
     }
 
-    /// Looks up the ids of a request. For a batch the results are written into its operations, which are
-    /// `attached`.
+    /// Looks up whether a request's ids have been used before. For a ledger batch, the results are not
+    /// returned but written into each of its operations, which are stored in `attached`.
     pub(crate) fn check(
         &mut self,
         request: &Request,
@@ -240,9 +242,10 @@ impl UsedIds {
         RequestIds::Checked(ChangeIdCheck { own: IdCheck { checked, known }, original })
     }
 
-    /// Sends the original responses found by the latest lookup ahead of the request, so that the engine can
-    /// answer a retry whose id it has evicted. If the command window cannot take both commands, this one is
-    /// skipped, and the engine rejects such a retry as retryable.
+    /// Helps the engine answer a retried ledger request whose id it has evicted from memory. If the latest
+    /// lookup found the original responses in the index, sends them in a `RecallIds` command ahead of the
+    /// request. If the window of in-flight commands has no capacity for both, `RecallIds` is skipped, and the
+    /// engine rejects the request with a retryable error.
     pub(crate) fn recall(
         &mut self,
         now: Nanos,
@@ -314,8 +317,9 @@ impl LedgerLookup<'_> {
         let Some(participant) = owner else { return RequestIds::Unchecked };
         match (self.index.find_request(participant, id), &mut self.recalled) {
             ((IdLookup::Unused, _), _) => RequestIds::Ledger(LedgerIdCheck::unused_up_to(self.checked)),
-            // The original response is sent ahead in `RecallIds`, so the request needs no lookup result. It
-            // is rejected as retryable only if the engine evicts the id between the two commands.
+            // The id was used before, and the index has the original response. A `RecallIds` command gives
+            // both back to the engine just before the request, so the request needs no lookup result. If the
+            // engine evicts the id again between the two commands, it rejects the request as retryable.
             ((IdLookup::Used(first), Some(answer)), Some(recalled)) => {
                 recalled.push(RecalledId { participant, id, first, answer });
                 RequestIds::Unchecked

@@ -3,7 +3,8 @@
 //!
 //! Reading every event again from a logger would cost the logger and the gateway a tenth of their time. The
 //! index therefore asks a logger only for events that the queue cannot supply: those from before the gateway
-//! started, those dropped because the queue was full, and those from an engine that was never confirmed.
+//! started, those dropped because the queue was full, and those from a standby engine whose results no other
+//! engine confirmed.
 
 use identifiers::{AppliedEvents, IdEvent};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -47,26 +48,28 @@ struct Shared {
     /// The number of the last event dropped because the queue was full. It reveals the gap even if no later
     /// event arrives.
     last_dropped: AtomicU64,
-    /// Events up to this number must not be applied.
+    /// Queued events up to this number must not be applied to the index, because some of them came from a
+    /// standby engine and will never be confirmed. The index fetches them from a logger instead.
     last_revoked: AtomicU64,
-    /// Events whose originating command has a higher sequence number than this must wait for confirmation.
+    /// The sequence number of the last command whose events may be applied. Events of later commands stay
+    /// queued until a second engine has confirmed the results.
     limit: AtomicU64,
 }
 
 /// The sending half of the queue, used by the gateway's thread.
 pub(super) struct EventSender {
-    /// Ends [`EventReceiver::wait`].
+    /// Wakes the index thread from [`EventReceiver::wait`].
     pub(super) notify: SyncSender<()>,
     /// Events that are not sent yet.
     batch: Vec<IdEvent>,
     capacity: usize,
     shared: Arc<Shared>,
-    /// The number of the last event.
+    /// The number of the last event added.
     last: u64,
 }
 
 impl EventSender {
-    /// Adds an event to those of the next [`EventSender::send`].
+    /// Adds an event to the local batch, which is moved into the queue by the next [`EventSender::send`].
     #[inline]
     pub(super) fn add(&mut self, event: IdEvent) {
         self.last = event.position.last.0;
@@ -96,8 +99,8 @@ impl EventSender {
         }
     }
 
-    /// Makes the events of commands after `cause` wait in the queue. Must be called before such an event is
-    /// added.
+    /// Stops the receiver from applying the events of commands with a sequence number above `cause`. They
+    /// stay queued until the limit is raised. Must be called before such an event is added.
     pub(super) fn set_limit(&mut self, cause: Seq) {
         self.shared.limit.store(cause.0, Ordering::Release);
     }
@@ -116,14 +119,16 @@ pub(super) struct EventReceiver {
     next: usize,
     shared: Arc<Shared>,
     arrivals: Receiver<()>,
-    /// The last event that was handled.
+    /// The position of the last queued event that was applied, or skipped because the index already had it.
+    /// The queue is used only while this equals the index's own position.
     continues: Option<AppliedEvents>,
 }
 
 impl EventReceiver {
-    /// Whether the events passed so far prove that an index at `applied` belongs to a history that was given
-    /// up. Epochs never fall within one history, so no event up to the index's last can have a later epoch.
-    /// The loggers cannot reveal this while their journals are still shorter than the index.
+    /// Whether the queued events prove that the index, whose last event is `applied`, was built from a log
+    /// history that a restore has since discarded. Epochs never decrease along one history. So if a queued
+    /// event has a later epoch than the index's last event but no higher number, the histories differ. Asking
+    /// the loggers would not reveal this while their journals are still shorter than the index.
     pub(super) fn contradicts(&self, applied: AppliedEvents) -> bool {
         self.continues.is_some_and(|seen| seen.last <= applied.last && seen.cause.epoch > applied.cause.epoch)
     }
@@ -143,9 +148,9 @@ impl EventReceiver {
     /// Applies the queued events that follow `applied`, and returns how many there were. Returns `None` if
     /// the next event must be fetched from a logger.
     ///
-    /// The queue is trusted only after it has contained an event that the index also has. The position of
-    /// that event's originating command identifies the whole log up to there. If the two histories differ,
-    /// only a logger can tell which is the exchange's.
+    /// The index on disk may come from a different log history than the queued events. The queue is therefore
+    /// used only once it has delivered the same event as the index's last one: equal positions imply equal
+    /// logs up to that point. If the two differ, only a logger can tell which history is the current one.
     pub(super) fn take(
         &mut self,
         mut applied: AppliedEvents,

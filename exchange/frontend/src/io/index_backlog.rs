@@ -20,7 +20,7 @@ pub(super) struct IndexBacklog {
     further_ids: u64,
     received: Outbound,
     indexed: Outbound,
-    /// When the index last made progress or was fully caught up.
+    /// The last time at which the index advanced, or was seen to be fully caught up.
     progress_at: Nanos,
     is_working: bool,
 }

@@ -4,8 +4,9 @@
 //! It consumes the committed events that the gateway receives, and fetches any missing ones from the loggers.
 //! The gateway keeps running if the index fails: engines then rely on the ids that they hold in memory.
 //!
-//! An index found on disk answers no lookup until its last event has been compared with the cluster's. If
-//! this host missed a restore, the index would confirm transfers that were lost and overlook new ones.
+//! An index found on disk answers no lookup until its last event has been compared with the cluster's. The
+//! cluster may have been restored from a backup while this host was down. The stale index would then report
+//! lost transfers as executed, and lack the ids of new ones.
 
 use super::event_queue::{EventReceiver, EventSender, event_queue};
 use super::index_backlog::IndexBacklog;
@@ -35,21 +36,24 @@ use wire::{ClOrdId, Event, FrameError, Nanos, NodeId, Outbound, ParticipantId, S
 
 /// The health-check key under which a failed index marks the gateway as not ready.
 const PROBLEM: &str = "ids";
-/// The number of ids to merge between two polls for events. The larger limit applies while no events arrive.
+/// How many ids the thread may process while merging index files before it checks for new events again.
+/// `MERGED_IDS_IF_IDLE` applies instead while no events arrive.
 const MERGED_IDS: usize = 1 << 15;
 const MERGED_IDS_IF_IDLE: usize = 1 << 18;
 /// The capacity of the event queue, counting each transfer of a compact event separately. Events queue up
 /// while they await confirmation or the thread writes a file. This covers more than a second at 400,000 per
 /// second.
 const QUEUED_EVENTS: usize = 1 << 19;
-/// With more queued events than this, the thread stops yielding the CPU. Each id is merged several times, so
-/// merging only keeps up below this level.
+/// With more queued events than this, the index thread counts as behind and stops yielding the CPU. Each step
+/// merges at most `MERGED_IDS` ids, and every id is merged several times, so merging cannot keep up with more
+/// events per step.
 const BEHIND_EVENTS: usize = MERGED_IDS / 2;
 /// The intervals at which the queue is polled when busy and when idle. The queue can hold the events of
 /// either interval. Polling spares the gateway's thread the cost of waking this one.
 const QUEUE_INTERVAL: Duration = Duration::from_millis(2);
 const IDLE_QUEUE_INTERVAL: Duration = Duration::from_millis(25);
-/// After an idle interval without events, the thread blocks until the next one, but at most this long.
+/// When a whole polling interval has passed without events, the thread stops polling and blocks until an
+/// event arrives, for at most this long.
 const LONGEST_WAIT: Duration = Duration::from_millis(500);
 /// The delay before retrying a failed disk write.
 const WRITE_RETRY: Nanos = Nanos::SECOND;
@@ -75,12 +79,12 @@ const EFFECT: &str = "until then engines compare new ClOrdIDs with those that th
 /// The gateway thread's side of the index: it does lookups, and feeds events to the index thread.
 pub(crate) struct GatewayIds {
     reader: IdReader<DiskFile>,
-    /// The queue to the index thread. `None` if the commit gate is off, because the gateway's events may then
-    /// be uncommitted.
+    /// The queue to the index thread. `None` if the gateway runs without its commit gate (which holds events
+    /// back until they commit), because uncommitted events must not be indexed.
     events: Option<EventSender>,
     confirmations: Confirmations,
     backlog: IndexBacklog,
-    /// The last event in the index.
+    /// The number of the last event that the index thread has applied.
     indexed: Arc<AtomicU64>,
     /// Whether the index is known to belong to the cluster's current history.
     is_verified: Arc<AtomicBool>,
@@ -140,7 +144,7 @@ impl UsedIdIndex for GatewayIds {
     }
 }
 
-/// The thread that keeps the index.
+/// A handle to the thread that maintains the used-id index.
 #[derive(Debug)]
 pub(crate) struct IdIndexWriter {
     thread: JoinHandle<()>,
@@ -292,7 +296,7 @@ impl IdIndexThread {
         }
     }
 
-    /// Waits, and returns false if the thread is to stop.
+    /// Sleeps for `time`. Returns false, possibly early, if shutdown is requested.
     fn wait(&self, time: Nanos) -> bool {
         let until = self.started.clock.now().saturating_add(time);
         while !self.started.shutdown.requested() && self.started.clock.now() < until {
@@ -301,7 +305,8 @@ impl IdIndexThread {
         !self.started.shutdown.requested()
     }
 
-    /// Opens the index; `None` if the thread is to stop.
+    /// Opens the index, waiting while another process holds its directory's lock. Returns `None` if shutdown
+    /// is requested meanwhile.
     fn open(&self) -> anyhow::Result<Option<OrderIds<Directory>>> {
         let directory = loop {
             match Directory::open(&self.directory) {
@@ -376,7 +381,8 @@ impl IdIndexThread {
                         }
                     }
                     Ok(received) => {
-                        // The follower compares the index's last event before it applies any other.
+                        // Before it applies any event, the follower checks the index's last event against the
+                        // logger's history. Receiving events thus proves that the index is valid.
                         is_verified |= matches!(received, Received::Events(_));
                         is_idle = received == Received::Quiet;
                         received_at = clock.now();

@@ -1,8 +1,8 @@
 //! Logons for a session that has a connection already.
 //!
-//! The older connection may be half open: its client is gone, and TCP has not noticed. So a TestRequest is
-//! sent over it. Without an answer in time, the new connection replaces it. With an answer, two clients use
-//! one session, and the new one is rejected.
+//! The older connection may be half open: its client is gone, and TCP has not noticed. The gateway therefore
+//! sends a TestRequest over it. If no answer arrives in time, the new connection replaces the old one. If one
+//! does, two clients are competing for the session, and the new Logon is rejected.
 
 use crate::session::ConnectionId;
 use authentication::IdentifiedConnection;
@@ -12,9 +12,10 @@ use sbe::session::Logout;
 use std::collections::BTreeMap;
 use wire::Nanos;
 
-/// Time for the client of the older connection to answer.
+/// How long the session's existing connection has to answer a TestRequest before a new one replaces it.
 const ANSWER_TIMEOUT: Nanos = Nanos(1_000_000_000);
-/// Bytes that a waiting connection may send, its Logon included.
+/// The maximum bytes, including the Logon, to buffer from a new connection while the session's existing
+/// connection is being probed.
 const MAX_WAITING_BYTES: usize = 64 << 10;
 
 /// A Logon that waits until it is known whether the older connection of its session is half open.
@@ -32,12 +33,14 @@ impl DuplicateLogon {
     }
 }
 
-/// All Logons that wait for an older connection, at most one for each session.
+/// The Logons that are waiting while their session's existing connection is probed. Each session has at most
+/// one.
 #[derive(Default)]
 pub(crate) struct DuplicateLogons(BTreeMap<ConnectionId, DuplicateLogon>);
 
 impl DuplicateLogons {
-    /// Adds a Logon. Returns the connection of an earlier one for the same session, which is to be closed.
+    /// Adds a waiting Logon. If another Logon was already waiting for the same session, this one replaces it,
+    /// and the replaced connection is returned for the caller to close.
     pub(crate) fn add(
         &mut self,
         now: Nanos,

@@ -91,7 +91,9 @@ impl ClientSessions {
                 client.reject_logon(now, &text);
             }
             Ok(cancel) => {
-                // Report numbers can only be reset together with the FIX sequence numbers.
+                // A binary logon normally leaves the session's FIX sequence numbers alone. It resets them
+                // under older rules versions, and when the report numbers are used up, because those can only
+                // be reset together with the FIX numbers.
                 let resets =
                     !rules.keeps_fix_numbers() || client.core.delivery.latest() >= self.config.max_report;
                 self.request_logon(now, index, CLIENT_SEQ.into(), resets, cancel, out);

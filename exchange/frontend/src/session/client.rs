@@ -127,9 +127,9 @@ impl ClientSession {
         }
     }
 
-    /// Rejects the pending Logon for a reason that passes by itself. A FIX client is disconnected without a
-    /// message: QuickFIX counts every Logout as its next expected message, whatever the Logout's MsgSeqNum,
-    /// and would then never ask for the report that really had that number.
+    /// Rejects the pending Logon for a temporary reason. A FIX client is disconnected without a message:
+    /// QuickFIX counts every Logout as its next expected message, whatever the Logout's MsgSeqNum, and would
+    /// then never ask for the report that really had that number.
     pub(super) fn reject_logon_as_retryable(&mut self, now: Nanos, text: &str) {
         if self.is_binary() {
             return self.reject_logon(now, text);
@@ -297,9 +297,11 @@ impl ClientSession {
         DeliveryMark { report: self.core.delivery.delivered(), seq: self.fix.session.next_out() - 1 }
     }
 
-    /// Whether the gateway may send `messages` more messages that report no event before another delivery
-    /// watermark must commit; see [`super::delivery::DeliveryMarks`]. `committed` is the number of this
-    /// gateway's last committed command.
+    /// Whether the gateway may send the client `messages` more messages that have no event in the log, such
+    /// as heartbeats and its own rejections. Only a limited number may follow the last committed delivery
+    /// watermark, or a gateway that takes over could reuse their sequence numbers; see
+    /// [`super::delivery::DeliveryMarks`]. `committed` is the number of this gateway's last committed
+    /// command.
     pub(super) fn may_send(&mut self, messages: usize, committed: u64) -> bool {
         let DeliveryMark { report, seq } = self.mark();
         !self.core.ownership.is_owned

@@ -71,9 +71,9 @@ pub(crate) struct Ownership {
     /// Whether this gateway instance owns the session. If so, its sequence numbers are authoritative;
     /// otherwise those in the log are.
     pub(crate) is_owned: bool,
-    /// When the client sent the Logon that the exchange has not sequenced yet.
+    /// When the client's Logon arrived, if it is still waiting for the exchange to sequence it.
     pub(crate) logon_requested_at: Option<Nanos>,
-    /// A logon that waits until a command can be sent.
+    /// A logon command that is waiting for capacity in the window of in-flight commands.
     pub(crate) queued_logon: Option<SessionLogon>,
     /// The number of logon commands sent but not yet sequenced. Only the latest belongs to the current
     /// connection.
@@ -81,7 +81,7 @@ pub(crate) struct Ownership {
     /// Whether the exchange considers the session logged on through this gateway, or soon will. Set when a
     /// logon is sent; cleared by a logout, a takeover or a session reset.
     pub(crate) is_open_at_exchange: bool,
-    /// A logout that waits until a command can be sent.
+    /// The reason for a logout command that is waiting for capacity in the window of in-flight commands.
     pub(crate) queued_logout: Option<LogoutReason>,
     /// Whether the client has been logged on since this gateway took ownership. If so, the gateway's delivery
     /// state is more current than the log's.
@@ -103,8 +103,9 @@ struct TakeoverBackoff {
 }
 
 impl TakeoverBackoff {
-    /// The initial backoff. It can hit an innocent client: when two of its Logons race, the abandoned one may
-    /// be sequenced last.
+    /// The backoff after the first takeover. It can also affect a client that has no competitor: if the
+    /// client abandons a Logon at one gateway and retries at another, the abandoned Logon may be sequenced
+    /// last and look like a takeover.
     const FIRST_WAIT: Nanos = Nanos(5_000_000_000);
     /// The backoff returns to its initial value after this long without a takeover.
     const RESET_AFTER: Nanos = Nanos(600_000_000_000);
@@ -147,7 +148,8 @@ impl Ownership {
     /// `report` is that event's report number.
     pub(crate) fn handle_numbers(&mut self, report: ReportSeq, numbers: &SessionNumbers) {
         let mut numbers = *numbers;
-        // The `SessionNumbers` event produces no report, so count it as delivered if it is next.
+        // `told` is the last report delivered to the client. The `SessionNumbers` event has a report number
+        // but produces no message, so count it as delivered if it directly follows `told`.
         if { numbers.told }.next() == report {
             numbers.told = report;
         }
@@ -159,9 +161,9 @@ impl Ownership {
         (self.logged_on_through, self.takeovers.until) = (None, Nanos(0));
     }
 
-    /// Whether this gateway has a delivery watermark to write. A gateway at which the client never completed
-    /// a logon must not write one: that would clear the log's record of which reports may already have been
-    /// sent.
+    /// Whether this gateway may write a delivery watermark (the last report sent to the client) to the log.
+    /// It must own the session, and the client must have completed a logon here. Otherwise the watermark
+    /// would erase the log's record of which reports the previous gateway may already have sent.
     pub(crate) fn has_mark(&self) -> bool {
         self.is_owned && self.has_delivered
     }
@@ -230,7 +232,7 @@ impl SessionCore {
         self.connection.as_ref().is_some_and(|connection| connection.is_send_blocked)
     }
 
-    /// When the client is logged out at the latest, if a logout is pending.
+    /// If a logout is pending, the time at which it is carried out even if requests are still unanswered.
     pub(crate) fn logout_deadline(&self) -> Option<Nanos> {
         Some(self.connection.as_ref()?.pending_logout.as_ref()?.deadline)
     }

@@ -110,10 +110,10 @@ impl ReportDelivery {
     /// Records a newly arrived event before it is handled. `cause` is the sequence number of its originating
     /// command.
     ///
-    /// Report numbers normally rise from one command to the next. They go backwards only if a logon has reset
-    /// them, or if a diverged engine numbered the earlier events. Delivery then rewinds to this event.
-    /// Otherwise every surplus report from the diverged engine would later cause a correct one to be dropped
-    /// as a duplicate.
+    /// A session's report numbers normally only rise. They go backwards if a logon has reset them, or if a
+    /// faulty engine produced too many reports before a correct one took over. In both cases, this function
+    /// rewinds delivery to the new event. Without that, new reports would be dropped as duplicates because
+    /// their numbers had already been used.
     pub(crate) fn note_event(&mut self, cause: Seq, report: ReportSeq) {
         if cause > self.latest_cause && (1..=self.latest.0).contains(&report.0) {
             self.delivered = self.delivered.min(ReportSeq(report.0 - 1));
@@ -202,14 +202,14 @@ pub(super) fn events(mut bytes: &[u8]) -> impl Iterator<Item = Result<Event<'_>,
     })
 }
 
-/// An upper bound on the number of messages that a session writes in one step, which produces 16 KiB of
-/// output.
+/// An upper bound on the messages that a FIX session writes between two checks of the watermark limit. It
+/// writes about 16 KiB at a time.
 const MAX_MESSAGES_AT_ONCE: u64 = 1_024;
 /// A delivery watermark is due after this many events. If the gateway fails, the events after the last
 /// watermark are reported again.
 const EVENTS_PER_MARK: u32 = 256;
-/// A delivery watermark is also due after this many messages that report no event, well before the hard
-/// limit.
+/// A delivery watermark is also due after this many messages that report no event, such as heartbeats. This
+/// is well below `MOST_UNMARKED`, the limit at which the client would have to be disconnected.
 const OTHER_MESSAGES_PER_MARK: u64 = MOST_UNMARKED / 4;
 
 /// A delivery watermark: how much the gateway has sent to a client.
@@ -237,9 +237,10 @@ impl DeliveryMark {
 
 /// The committed and in-flight delivery watermarks of one session.
 ///
-/// After a failover, the new gateway skips [`MOST_UNMARKED`] sequence numbers to cover the messages without
-/// an event that were sent since the last committed watermark. No gateway may send more than that, or a
-/// number could be reused.
+/// A watermark records in the log how much a client has been sent. Messages that report no event, such as
+/// heartbeats, leave no other trace there. After a failover, the new gateway therefore skips
+/// [`MOST_UNMARKED`] sequence numbers to cover them. No gateway may send more such messages than that after
+/// the last committed watermark, or a number could be reused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DeliveryMarks {
     committed: DeliveryMark,

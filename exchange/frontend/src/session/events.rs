@@ -33,11 +33,13 @@ pub(super) struct ExchangeView {
     pub(super) comp_ids: HashMap<SessionId, String, FxBuildHasher>,
     /// The start of the current trading day; 0 if unknown.
     pub(super) day_began: Nanos,
-    /// The time since which no end of day has cleared the engine's request ids.
+    /// The engine is known to remember the ids of all requests since this time. Older ids may have been
+    /// cleared by an end of day.
     pub(super) ids_known_since: Nanos,
     /// The number of the last event handled.
     pub(super) last_event: Outbound,
-    /// Whether the exchange has confirmed this incarnation's `GatewayOpen` command.
+    /// Whether the exchange has confirmed the `GatewayOpen` command that this gateway sends on each start.
+    /// Clients cannot log on until then.
     pub(super) is_open: bool,
     /// Whether the engines have diverged. New orders and replaces are rejected meanwhile.
     pub(super) is_halted: bool,
@@ -81,8 +83,8 @@ impl ClientSessions {
             if self.exchange.day_began == Nanos(0) { stamp } else { self.exchange.day_began };
         let Some(last) = last else { return Ok(()) };
         self.commands.handle_committed(last)?;
-        // An incarnation's first command is its `GatewayOpen`, so any committed command proves that it is
-        // open.
+        // Each incarnation (start) of a gateway sends `GatewayOpen` as its first command. If the snapshot
+        // covers any command of the current incarnation, that one has committed too.
         self.handle_gateway_opened(GatewayInstance {
             incarnation: last.incarnation,
             ..self.commands.instance
@@ -96,7 +98,7 @@ impl ClientSessions {
     pub(crate) fn restart(&mut self, now: Nanos, config: &SessionsConfig, out: Out<'_>) {
         self.handle_shutdown(now, out);
         let former = std::mem::replace(self, Self::new(config));
-        // Connections that have not logged on do not depend on the exchange yet.
+        // Keep the connections that have not logged on yet, since they do not depend on the discarded state.
         self.logons = former.logons;
         (self.shed, self.own_reports) = (former.shed, former.own_reports);
         self.used_ids = former.used_ids;

@@ -30,7 +30,7 @@ const GATEWAY_TIMEOUT: Nanos = Nanos(1_000_000_000);
 
 /// Why a client cannot log on, with the text for the client and the gateway's log.
 enum LogonObstacle {
-    /// The client's next attempts will succeed, here or at another gateway. This is routine in a failover.
+    /// The client only needs to retry, here or at another gateway. This is routine during a failover.
     Temporary(String),
     /// The client or an operator has to change something, or the session is outside its hours.
     Lasting(String),
@@ -80,7 +80,7 @@ impl ClientSessions {
         self.carry_out(now, connection, decision, out);
     }
 
-    /// Requires a password of every Logon from now on: see [`ClientSessions::poll_password_check`].
+    /// Requires every later Logon to carry a password; see [`ClientSessions::poll_password_check`].
     pub fn require_passwords(&mut self) {
         self.logons.pending.require_passwords();
     }
@@ -260,8 +260,8 @@ impl ClientSessions {
         } else if self.exchange.accounts.trusted_token(self.clients[index].core.id).is_some()
             && !self.is_trusted(index)
         {
-            // Require the token, because a logon replays the session's missed reports, which cover all its
-            // customers.
+            // This session acts for many customers' API keys, but the client has not presented its token.
+            // Reject the logon, because it would replay the missed reports of all those customers.
             let text = "this session acts for API keys: log on with the token that an operator has given to `lockstep trust`";
             return Some(Lasting(text.to_owned()));
         } else if let Some(text) = self.clients[index].core.closed_text(now) {
@@ -307,8 +307,8 @@ impl ClientSessions {
             let client = &mut self.clients[index];
             if let Some(logon) = client.core.ownership.queued_logon {
                 let is_binary = client.is_binary();
-                // Record pending gateway rejections first, because the logon may change the session's
-                // sequence numbers.
+                // First write to the log any rejections that the gateway issued itself and has not recorded
+                // yet. They refer to sequence numbers that the logon may reset.
                 if !self.record_answers(now, index, true, out) {
                     break;
                 }
@@ -353,9 +353,9 @@ impl ClientSessions {
         work
     }
 
-    /// Builds the command that asks the exchange to reset both sequence numbers if a new session day has
-    /// begun since their last reset, whose time is in the log. On a new day, a client that restarts at 1 is
-    /// accepted, and a client that continues its numbers keeps them.
+    /// Builds the command for the scheduled reset of a session's sequence numbers, sent just before a logon.
+    /// The exchange knows when the numbers were last reset, and acts only if a new session day has begun
+    /// since. On a new day, a client may either restart at MsgSeqNum 1 or continue with its old numbers.
     fn begin_numbers(&self, now: Nanos, index: usize, client_seq: u32) -> Option<BeginNumbers> {
         let client = &self.clients[index];
         let since = client.core.schedule.last_reset(now, self.exchange.day_began)?;

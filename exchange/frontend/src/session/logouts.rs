@@ -115,8 +115,9 @@ impl ClientSessions {
     /// Sends queued logouts while the command window has capacity.
     pub(super) fn send_queued_logouts(&mut self, now: Nanos, out: Out<'_>) {
         while let Some(&index) = self.work.logouts.first() {
-            // The logout command marks rejected requests as received, so record their rejections first. Even
-            // a client that logged out voluntarily may not have read them.
+            // The logout command records the inbound sequence number, so the client will never be asked to
+            // resend the requests that the gateway rejected. Write those rejections to the log first, so that
+            // they can be resent. Even a client that logged out voluntarily may not have read them.
             if !self.record_answers(now, index, false, out) {
                 return;
             }
@@ -125,7 +126,8 @@ impl ClientSessions {
             if client.core.ownership.has_mark() && !client.send_mark(now, &mut self.commands, out) {
                 return;
             }
-            // Send 0 unless this gateway owns the session: its sequence numbers are stale until its logon is
+            // The logout carries the next expected inbound sequence number. Send 0 instead if this gateway
+            // does not own the session, because its copy of the numbers is stale until its logon is
             // sequenced.
             let next_in = if client.core.ownership.is_owned { client.fix.session.next_in() } else { 0 };
             let client_seq = u32::try_from(next_in).unwrap_or(u32::MAX);
@@ -140,7 +142,7 @@ impl ClientSessions {
 
     // -- clients that break a limit -------------------------------------------------------------------------
 
-    /// Logs a client out that sends more messages than its hard limit allows.
+    /// Logs the client out if it has exceeded its hard limit on messages per second.
     pub(super) fn enforce_hard_limit(&mut self, now: Nanos, index: usize, bytes: usize, out: Out<'_>) {
         if self.is_trusted(index) {
             return;
@@ -167,8 +169,8 @@ impl ClientSessions {
         self.close_now(now, index, out);
     }
 
-    /// Logs a client out that does not read, or not fast enough. It can log on again and have everything
-    /// resent.
+    /// Logs out a client that reads too slowly and has overflowed its send buffer. It can log on again and
+    /// have the missed messages resent.
     pub(super) fn handle_slow_reader(&mut self, now: Nanos, connection: ConnectionId, out: Out<'_>) {
         let Some(&index) = self.clients.by_connection.get(&connection) else {
             return out(SessionOutput::Close(connection));
@@ -237,8 +239,8 @@ impl ClientSessions {
         tracing::info!("an operator has ended the drain of this gateway: it accepts clients again");
     }
 
-    /// Begins to end every session, as [`ClientSessions::set_drained`] does.
-    /// [`ClientSessions::handle_shutdown`] ends those that are left.
+    /// Starts a graceful shutdown: rejects new logons, and logs each client out once its requests are
+    /// answered. [`ClientSessions::handle_shutdown`] later ends any remaining sessions.
     pub fn begin_shutdown(&mut self, now: Nanos) {
         self.begin_logouts(now, SHUTDOWN);
     }

@@ -92,16 +92,17 @@ pub struct SessionsConfig {
     pub heartbeat_limits_secs: (u64, u64),
     /// Limits for connections that have not logged on.
     pub pending_logons: PendingLogonLimits,
-    /// Messages that each session keeps for resends.
+    /// The maximum number of sent messages that each session keeps in memory for resends.
     pub resend_messages: usize,
-    /// Bytes that each session keeps for resends.
+    /// The maximum total size of the sent messages that each session keeps in memory for resends.
     pub resend_bytes: usize,
     /// The maximum number of commands in flight to the sequencer.
     pub in_flight_limit: u64,
     /// The report number at which a session must log on again to reset its numbering; see
     /// [`ReportSeq::LIMIT`].
     pub max_report: ReportSeq,
-    /// Whether batches of the binary protocol ask for compact events.
+    /// Whether to ask the engine to report binary-protocol ledger batches in compact events, which each hold
+    /// several transfers.
     pub compact_events: bool,
 }
 
@@ -124,8 +125,8 @@ pub struct ClientSessions {
 }
 
 impl ClientSessions {
-    /// Creates the sessions. Until the gateway is assigned an incarnation, they process events but reject
-    /// logons.
+    /// Creates the sessions. They process events at once, but reject logons until the cluster has assigned
+    /// the gateway an incarnation (the number that identifies this start of it).
     #[must_use]
     pub fn new(config: &SessionsConfig) -> Self {
         let mut sessions = Self {
@@ -156,7 +157,8 @@ impl ClientSessions {
 
     // -- state ----------------------------------------------------------------------------------------------
 
-    /// The incarnation of this process; 0 until it was given one.
+    /// The incarnation number that distinguishes this start of the gateway from earlier ones, or 0 until the
+    /// cluster has assigned it.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.commands.instance.incarnation
@@ -318,8 +320,9 @@ impl ClientSessions {
             && self.logons.duplicates.is_empty()
     }
 
-    /// Whether the session's client is connected here. Events for no known session, such as a change of
-    /// phase, may concern any client.
+    /// Whether a client of this gateway may be waiting for events addressed to `session`. True if that
+    /// session's client is connected here. Also true if the session is unknown, because such events (a phase
+    /// change, for example) may concern any client.
     pub(crate) fn awaits_events_of(&self, session: SessionId) -> bool {
         self.clients
             .by_session

@@ -25,7 +25,8 @@ pub(crate) enum QuotaExceeded {
     Rate(u32),
     /// Too many requests without an answer.
     InFlight(u32),
-    /// The last list of open orders is still being sent, at this many orders a second.
+    /// A mass status request came too soon after the previous one, whose response is charged at this many
+    /// orders per second.
     OrderList(u32),
 }
 
@@ -58,7 +59,7 @@ pub(crate) struct Quotas {
     unanswered: UnansweredRequests,
     /// For each session, the command number of its latest mass status request.
     order_lists: Vec<u64>,
-    /// The last command that was answered.
+    /// The number of this gateway's last command that the exchange has answered.
     answered: u64,
 }
 
@@ -158,7 +159,8 @@ impl Quotas {
         self.sessions[client].count_received(now, messages, bytes as u64)
     }
 
-    /// Whether the session was logged out for too many messages a moment ago.
+    /// Whether the session may not log on yet, because it has just been logged out for exceeding its hard
+    /// rate limit.
     pub(crate) fn is_locked_out(&self, now: Nanos, client: usize) -> bool {
         self.sessions[client].is_locked_out(now)
     }
@@ -182,8 +184,8 @@ struct SessionQuota {
     messages: TokenBucket,
     /// The total number of messages received, across all connections.
     received: u64,
-    /// The weight that requests had beyond one message each, and that is not yet charged against the hard
-    /// limit.
+    /// Heavy requests, such as mass cancels, count as several messages. This is the excess over one message
+    /// each that has yet to be charged against the hard limit.
     extra_weight: u64,
     /// Further mass status requests are rejected until this time.
     listing_until: Nanos,
@@ -252,7 +254,7 @@ impl SessionQuota {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct UnansweredRequests {
     requests: VecDeque<UnansweredRequest>,
-    /// Number of requests of each session.
+    /// The number of unanswered requests of each session, by session index.
     counts: Vec<u32>,
 }
 
@@ -274,7 +276,7 @@ impl UnansweredRequests {
         self.requests.push_back(UnansweredRequest { number, client });
     }
 
-    /// Removes the requests up to this number: they were answered.
+    /// Removes the requests whose commands, up to and including `number`, have been answered.
     fn remove_upto(&mut self, number: u64) {
         while let Some(request) = self.requests.front()
             && request.number <= number

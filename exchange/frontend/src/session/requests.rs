@@ -49,8 +49,9 @@ const QUOTES_BUSY: &str = "the exchange takes no quotes now: the earlier ones st
 
 /// The maximum bytes of a client's input to set aside while its logout is pending.
 const MAX_UNPROCESSED_BYTES: usize = 1 << 20;
-/// For reads of at least this size, prefetch the index slots of all request ids together. Loading them one by
-/// one would take a sixth of the time spent on a rejection.
+/// When a socket read returns at least this many bytes, the used-id index entries for all its requests are
+/// prefetched together. Otherwise the cache misses would account for a sixth of the time needed to reject an
+/// order.
 const MANY_REQUESTS_BYTES: usize = 2 << 10;
 /// Backpressure threshold. After a failover, the new gateway skips `MOST_UNMARKED` sequence numbers to avoid
 /// reusing any. Stop reading from a FIX client when fewer than this many remain; committing a delivery
@@ -61,9 +62,9 @@ const RESPONSE_HEADROOM: usize = MOST_UNMARKED as usize / 4;
 const HELD_READ_INTERVAL: Nanos = Nanos::from_millis(100);
 
 impl ClientSessions {
-    /// Whether the gateway should read more from this connection. FIX rejections must be recorded in the log,
-    /// so reading pauses when they run too far ahead of it. Without this backpressure, the client would be
-    /// disconnected.
+    /// Whether the gateway should read more from this connection. The rejections that the gateway itself
+    /// sends to a FIX client must also be recorded in the log, so reading pauses while too many are
+    /// unrecorded. Without this backpressure, the client would reach a hard limit and be disconnected.
     pub fn may_read(&mut self, now: Nanos, connection: ConnectionId) -> bool {
         let Some(&index) = self.clients.by_connection.get(&connection) else { return true };
         let (client, admission) = (&mut self.clients[index], &self.commands.admission);
@@ -71,8 +72,9 @@ impl ClientSessions {
             return true;
         }
         if !client.may_send(RESPONSE_HEADROOM, admission.committed()) {
-            // The delivery watermark may not have been sent because the command window was full. With reading
-            // paused, no request will trigger a retry, so schedule one here.
+            // Reading resumes only when a new delivery watermark commits. Sending that watermark may have
+            // failed because the command window was full. With reading paused, no request will trigger a
+            // retry, so schedule one here.
             if !matches!(admission.pressure(), Pressure::Full(_))
                 && client.core.marks.is_due(client.mark(), admission.committed())
             {
@@ -182,8 +184,9 @@ impl ClientSessions {
                 return;
             }
             self.send_deferred(now, index, out);
-            // Earlier rejections must reach the log before this request. The result can be ignored: if the
-            // command window is too full for them, it is too full for this request as well.
+            // The gateway's own rejections of earlier requests must reach the log before this request.
+            // Failure can be ignored: if the command window is too full for them, it is too full for this
+            // request as well.
             self.record_answers(now, index, false, out);
         }
         let numbered = self.commands.admission.numbered();
@@ -287,8 +290,8 @@ impl ClientSessions {
         let is_full = matches!(self.commands.admission.pressure(), Pressure::Full(_));
         let (commands, client) = (&mut self.commands, &mut self.clients[index]);
         match request {
-            // Under older rules versions, a command cannot ask the engine to reject it, so reject the replace
-            // here.
+            // Replaces are rejected during a halt, normally by the engine at the gateway's request. Older
+            // rules versions have no way to request that, so reject the replace here.
             Request::Replace(replace)
                 if self.exchange.is_halted && !self.exchange.instruments.rules.commands_have_extensions() =>
             {
@@ -309,7 +312,8 @@ impl ClientSessions {
                 };
                 client.reject_as_retryable(now, Obstacle::Unavailable, request.id(), text);
             }
-            // Ask the engine to reject the replace, so that the rejection shows the order's current status.
+            // Trading is halted. Ask the engine to reject the replace, because only the engine can include
+            // the order's current status in the rejection.
             Request::Replace(body)
             | Request::PossResend(PossResendRequest::Replace(Extended { body, .. }))
                 if self.exchange.is_halted =>

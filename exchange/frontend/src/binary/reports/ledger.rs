@@ -52,7 +52,7 @@ pub(super) fn report(
     true
 }
 
-/// Sends a result for each transfer in a compact event.
+/// Sends a result for each transfer in a compact event, which packs several transfers of one batch.
 pub(super) fn report_transfers(
     connection: &mut BinaryConnection,
     now: Nanos,

@@ -10,7 +10,7 @@ use wire::event::{Liquidity, RejectReason};
 use wire::extension::{ExecutionChange, LastReport};
 use wire::{Attachments, Outbound, TradeId};
 
-/// Writes the fields that depend on the version of a session.
+/// Writes the report fields that depend on the session's FIX version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Dialect(Version);
 
@@ -40,7 +40,7 @@ impl Dialect {
         Self(fix.config().version)
     }
 
-    /// Whether the version has such an application message.
+    /// Whether the session's FIX version lets the exchange send application messages of type `msg_type`.
     pub(super) fn has_message(self, msg_type: &str) -> bool {
         self.0.dictionary().said.iter().any(|rule| rule.msg_type == msg_type)
     }
@@ -76,7 +76,7 @@ impl Dialect {
         f.char(tags::EXEC_TYPE, exec_type);
         f.char(tags::ORD_STATUS, status);
         let restated = match (kind, self.0) {
-            // Partial decline of OrderQty.
+            // ExecRestatementReason (378) 5 means "partial decline of OrderQty".
             (ReportKind::Reduced, _) => Some(5),
             // ExecRestatementReason: "market (exchange) option" in FIX 4.4, "broker option" in FIX 4.2.
             (ReportKind::Triggered, Version::Fix42) => Some(4),
@@ -106,7 +106,8 @@ impl Dialect {
         super::write_fields(f, attached.get(repeated_fields_of(self.0)));
     }
 
-    /// LastRptRequested (912): the request has no further reports. FIX 4.2 has no field for that.
+    /// Writes LastRptRequested (912) to mark the last report that a request produces. FIX 4.2 has no such
+    /// field.
     pub(super) fn write_last_report(self, f: &mut Fields<'_>) {
         if self.0 == Version::Fix44 {
             f.bool(tags::LAST_RPT_REQUESTED, true);
@@ -173,14 +174,14 @@ impl Dialect {
         f.char(tags::TIME_IN_FORCE, time_in_force);
     }
 
-    /// Whether a list of securities is sent as one SecurityDefinition (d) for each. Later versions have a
-    /// message for the list.
+    /// Whether a list of securities is sent as one SecurityDefinition (d) per security, as in FIX 4.2. Later
+    /// versions use SecurityList (y).
     pub(super) fn lists_by_definitions(self) -> bool {
         self.0 == Version::Fix42
     }
 
-    /// SecurityResponseType (323) of one of `total` definitions, and the fields that the version requires
-    /// with it.
+    /// Writes SecurityResponseType (323) and the version-specific fields of a SecurityDefinition (d). `total`
+    /// is the number of definitions in the whole response.
     pub(super) fn write_definition(
         self,
         f: &mut Fields<'_>,
@@ -195,8 +196,8 @@ impl Dialect {
         }
     }
 
-    /// SecurityResponseType (323) of a request without a result: the instrument is unknown, or the selection
-    /// not supported.
+    /// Writes SecurityResponseType (323) for a SecurityDefinitionRequest that has no result, because the
+    /// instrument is unknown or the type of request is not supported.
     pub(super) fn write_no_definition(self, f: &mut Fields<'_>, is_unknown: bool) {
         f.u64(tags::SECURITY_RESPONSE_TYPE, if is_unknown { 6 } else { 5 });
         if self.0 == Version::Fix42 {

@@ -24,7 +24,7 @@ enum LedgerResult {
 }
 
 impl Report<'_> {
-    /// Sends the report of a ledger's event. Returns false for any other event.
+    /// Sends a LedgerReport (UX) for a ledger event. Returns false for any other event.
     pub(super) fn send_ledger<O: Outbox>(
         &self,
         fix: &mut Session<O>,
@@ -76,8 +76,9 @@ impl Report<'_> {
         }
     }
 
-    /// The event's position in a client's batch, if it belongs to one. Only batch responses carry tags from
-    /// 5030 on, because clients with an older dictionary would reject them.
+    /// If the event answers an operation in a client's ledger batch, returns the batch's token and the
+    /// operation's number. Only such reports may carry tags 5030 and above, which clients with an older FIX
+    /// dictionary would reject.
     fn batch_step(&self) -> Option<Step> {
         self.attached.value::<Step>().filter(|step| { step.token } != 0)
     }
@@ -263,7 +264,7 @@ fn first_request(f: &mut Fields<'_>, first: Seq) {
     }
 }
 
-/// MsgType (35) of the request that becomes this command.
+/// Returns the MsgType (35) of the FIX request that asks for this kind of ledger action.
 const fn request_type(kind: ActionKind) -> &'static str {
     match kind {
         ActionKind::Open => msg_type::OPEN_ACCOUNT_REQUEST,

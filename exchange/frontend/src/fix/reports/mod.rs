@@ -46,7 +46,7 @@ const NO_SYMBOL: &str = "[N/A]";
 /// CommType (13): the commission is an amount.
 const COMMISSION_IS_AMOUNT: char = '3';
 
-/// Data that reports need and events do not have.
+/// The reference data needed to turn an event into a report, since events carry only numeric ids.
 #[derive(Clone, Copy)]
 pub(crate) struct ReportContext<'a> {
     pub(crate) instruments: &'a Instruments,
@@ -77,8 +77,9 @@ pub(crate) fn report<O: Outbox>(
 #[inline]
 pub(crate) fn is_unreported(event: &Event<'_>) -> bool {
     let attached = event.attachments();
-    // Suppress rejection records, and quote updates that the mass quote's acknowledgement covers. A drop copy
-    // gets no such acknowledgement, so it still shows quotes as orders.
+    // Two kinds are suppressed. The first only records in the log the rejections that the gateway has already
+    // sent. The second is an order event caused by a mass quote, which the mass quote's acknowledgement
+    // covers. Drop-copy sessions get no such acknowledgement, so they do receive these order events.
     attached.get(AttachmentKind::RefusedRequests).is_some()
         || attached.get(AttachmentKind::Requoted).is_some() && event.header().copied().is_none()
 }
@@ -244,10 +245,10 @@ impl Report<'_> {
     }
 }
 
-/// An event that is written as a report.
+/// The parts of an event, and the reference data, needed to encode the event as a FIX report.
 struct Report<'a> {
     header: &'a EventHeader,
-    /// Additional data of the event.
+    /// Optional data that follows the event's body, such as an order's state or a rejection text.
     extension: Option<EventExtension<'a>>,
     attached: Attachments<'a>,
     context: ReportContext<'a>,
@@ -255,8 +256,8 @@ struct Report<'a> {
 }
 
 impl Report<'_> {
-    /// Writes the fields of every ExecutionReport, in the order of the standard; `more` adds those of this
-    /// one.
+    /// Writes the fields common to all ExecutionReports about an order, in the standard's field order. `more`
+    /// adds the fields specific to this kind of report.
     fn order(
         &self,
         f: &mut Fields<'_>,
@@ -290,7 +291,8 @@ impl Report<'_> {
         self.filled_quantity(f, order.cum, order.notional, decimals);
         f.timestamp(tags::TRANSACT_TIME, self.header.timestamp);
         more(f);
-        // Skip status reports, because a mass status response writes LastRptRequested (912) itself.
+        // Mark a request's last report with LastRptRequested (912). Status reports are excluded, because a
+        // mass status response writes that field itself.
         if kind != ReportKind::Status && self.header.is_last_report() {
             self.dialect.write_last_report(f);
         }
@@ -354,7 +356,8 @@ impl Report<'_> {
         self.context.instruments.get(instrument).map(|instrument| instrument.decimals).unwrap_or_default()
     }
 
-    /// The fee of a fill in the instrument's currency; nothing for an instrument that is not settled here.
+    /// Writes a fill's fee as Commission (12), in the instrument's currency. Writes nothing if this exchange
+    /// does not settle the instrument's trades.
     fn fee(&self, f: &mut Fields<'_>, instrument: InstrumentId, fee: Money) {
         let instrument = self.context.instruments.get(instrument);
         if let Some(currency) = instrument.and_then(|instrument| instrument.currency) {
@@ -397,9 +400,9 @@ impl Report<'_> {
         if state.is_none() && by_gateway.is_none() {
             return self.order(f, ReportKind::Rejected, &order, explain);
         }
-        // If the ClOrdID (11) is a duplicate, report the existing order's state, so that the client does not
-        // think that order was rejected. An order that the gateway found invalid has no parsed terms, so echo
-        // its fields as received.
+        // Two special cases remain. If the ClOrdID (11) is a duplicate, report the existing order's state, so
+        // that the client does not think that the existing order was rejected. If the gateway found the order
+        // invalid, there are no parsed terms, so echo the fields as they were received.
         self.copy(f);
         order_id(f, rejected.original);
         f.bytes(tags::CL_ORD_ID, self.attached.string_of(order.cl_ord_id).as_bytes());
@@ -423,7 +426,8 @@ impl Report<'_> {
         explain(f);
     }
 
-    /// OrderQty (38) if the order is open, LeavesQty (151), CumQty (14) and AvgPx (6).
+    /// Writes LeavesQty (151), CumQty (14) and AvgPx (6), preceded by OrderQty (38) if the order is still
+    /// open.
     fn state(&self, f: &mut Fields<'_>, state: &OrderState, decimals: Decimals) {
         let (cum, leaves) = (state.cum, state.leaves);
         if leaves > Qty(0) {

@@ -77,7 +77,7 @@ impl Report<'_> {
     }
 
     fn rejected_entries(&self, f: &mut Fields<'_>, rejected: &[RejectedEntry]) {
-        // The entries of a QuoteCancel (Z) have no ids.
+        // Omit the group for a QuoteCancel (Z), whose entries have no set or entry ids to report.
         if rejected.iter().all(|entry| entry.name.set.is_empty()) {
             return;
         }
@@ -136,7 +136,8 @@ const fn status(status: QuoteStatus) -> u64 {
 const EXCEEDS_LIMIT: u64 = 3;
 const NOT_AUTHORIZED: u64 = 9;
 
-/// QuoteRejectReason (300) and QuoteEntryRejectReason (368), among the values that FIX 4.2 has.
+/// Maps a reason to QuoteRejectReason (300) or QuoteEntryRejectReason (368), using only values that FIX 4.2
+/// defines.
 const fn reject_reason(reason: RejectReason) -> u64 {
     use RejectReason as R;
     match reason {

@@ -12,7 +12,8 @@ use wire::command::{NewOrder, ReplaceOrder};
 use wire::event::ResponseTo;
 use wire::{Attachments, Nanos, OrderId};
 
-/// Reports a rejected order. The ExecID (17) shows that the report is the gateway's own.
+/// Sends the ExecutionReport (8) for an order that the gateway itself rejects. There is no event to take the
+/// ExecID (17) from, so the gateway generates one.
 pub(crate) fn reject_order<O: Outbox>(
     fix: &mut Session<O>,
     now: Nanos,

@@ -13,7 +13,7 @@ use wire::{ClOrdId, EventExtension, InstrumentId, Notional, OrderId, Qty};
 
 /// BusinessRejectReason (380): other.
 const OTHER: u64 = 0;
-/// Side (54) of an answer without an order: undisclosed.
+/// Side (54) "undisclosed", for a status report that refers to no order.
 const NO_SIDE: char = '7';
 
 /// The contents of a status report for an order that is closed or unknown.
@@ -44,8 +44,9 @@ impl Report<'_> {
         if self.extension == Some(EventExtension::PossibleResend) { asked } else { present }
     }
 
-    /// Writes OrdStatusReqID (790). If the queried id differs from the order's current id, also writes
-    /// OrigClOrdID (41) with whichever of the two is not in ClOrdID (11).
+    /// Writes OrdStatusReqID (790). The id that the client queried (`asked`) may differ from the order's
+    /// current id (`present`), for example after a replace. ClOrdID (11) then holds one of the two, and this
+    /// function writes the other as OrigClOrdID (41).
     fn status_request(&self, f: &mut Fields<'_>, asked: ClOrdId, present: ClOrdId, request: ClOrdId) {
         if asked != present {
             let other = if self.answered_id(asked, present) == asked { present } else { asked };

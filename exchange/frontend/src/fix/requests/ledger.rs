@@ -328,7 +328,8 @@ impl RequestReader<'_> {
         message.required(tags::NO_LEDGER_LEGS)?;
         let (currency, known) = self.currency()?;
         let has_batches = self.instruments.rules.has_ledger_batches();
-        // The dictionary has checked that each entry begins with its account.
+        // Dictionary validation ensures that each entry of the legs group starts with its account, so an
+        // amount belongs to the most recent leg.
         let mut legs = Vec::<Leg>::new();
         for (tag, value) in message.fields() {
             match (tag, legs.last_mut()) {

@@ -46,9 +46,9 @@ fn invalid<T>(reason: u64, text: String) -> Result<Result<T, InvalidSelection>, 
     Ok(Err(InvalidSelection { reason, text }))
 }
 
-/// Reads which orders are selected: `type_tag` holds 1 for one security, 7 for all orders or those of an
-/// account. A field that would narrow the selection further is rejected: to ignore it would select more
-/// orders than the client means.
+/// Reads which orders a mass cancel or mass status request selects. The field `type_tag` is 1 for one
+/// security, or 7 for all orders (optionally of one account). Unsupported filters such as Side (54) are
+/// rejected, because ignoring them would select more orders than the client intends.
 fn read_selection(
     message: &Message<'_>,
     type_tag: u32,

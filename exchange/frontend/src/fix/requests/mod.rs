@@ -105,7 +105,7 @@ pub(crate) fn reject<B: Copy>(body: B, reason: RejectionReason, text: &str) -> E
 }
 
 impl Request {
-    /// Whether the request changes nothing.
+    /// Whether the request is read-only.
     pub(crate) fn is_query(&self) -> bool {
         matches!(self, Self::Status(_) | Self::MassStatus(_) | Self::ReferenceData(_) | Self::Definitions(_))
     }
@@ -119,7 +119,8 @@ impl Request {
         }
     }
 
-    /// Whether the request can create or increase an order or quote that does not outlast the trading day.
+    /// Whether the request is a new order, replace or mass quote that is valid for the current trading day at
+    /// most. False for GTC and GTD orders, and for cancels.
     pub(crate) fn is_for_its_day(&self) -> bool {
         let terms = match self {
             Self::New(NewOrder { terms, .. })
@@ -188,7 +189,7 @@ pub(crate) enum Rejection {
     Query(RejectedQuery),
 }
 
-/// Why the gateway refuses an order, a cancel or a replace.
+/// Why the gateway rejects an order, a cancel or a replace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RejectionReason {
     /// The request is invalid. The reason uses the engine's rejection codes.
@@ -199,8 +200,8 @@ pub(crate) enum RejectionReason {
 }
 
 impl RejectionReason {
-    /// Converts to the reason code used in the log and in FIX. Neither has a code for overload, so `BookFull`
-    /// is used, as in released versions.
+    /// Converts to the reason code used in the log and in FIX. Neither has a code for overload, so a
+    /// temporary rejection is reported as `BookFull`, for compatibility with released versions.
     pub(crate) const fn to_reject_reason(self) -> RejectReason {
         match self {
             Self::Invalid(reason) => reason,
@@ -292,7 +293,7 @@ pub(crate) fn read(
     attached.clear();
     let client_seq =
         u32::try_from(message.seq()?).map_err(|_| session::out_of_range(message, tags::MSG_SEQ_NUM))?;
-    // The session core has checked that this is the session's version.
+    // The FIX session layer has already checked that BeginString (8) matches the session's version.
     let version = Version::of(message.begin_string()).unwrap_or_default();
     if !version.dictionary().supports(message.msg_type()) {
         return Err(Rejection::Unsupported);
@@ -316,8 +317,8 @@ pub(crate) fn read(
                 Ok(Request::PossResend(PossResendRequest::New(Extended { body, extension })))
             }
             Ok(order) => Ok(Request::New(order)),
-            // The order is invalid now, but its original may have been accepted and still be live. Request
-            // its status instead of rejecting it.
+            // This PossResend order fails validation, but the first copy may have been accepted and still be
+            // live. A rejection would suggest that the order is dead, so request its status instead.
             Err(Rejection::Order(rejected)) if is_poss_resend => {
                 let terms = Terms::limit(InstrumentId::ALL, Side::Buy, Price(0), Qty(0));
                 let (cl_ord_id, account) = (rejected.cl_ord_id, AccountId(0));
@@ -527,8 +528,8 @@ fn read_side(message: &Message<'_>, rules: Rules) -> Result<Result<Side, OrderPr
         '1' => Ok(Side::Buy),
         '2' => Ok(Side::Sell),
         '5' | '6' if rules.has_attachments() => Ok(Side::Sell),
-        // A value outside the standard is a field error. A standard but unsupported side only rejects the
-        // order.
+        // A Side (54) that FIX does not define gets a session-level Reject. One that FIX defines but the
+        // exchange does not support gets an ordinary order rejection.
         other if !matches!(other, '3'..='9' | 'A'..='G') => {
             return Err(session::out_of_range(message, tags::SIDE));
         }
@@ -582,7 +583,8 @@ fn encode_id(message: &Message<'_>, tag: u32, value: &[u8], rules: Rules) -> Res
     Err(Rejection::Id(session::out_of_range(message, tag), problem))
 }
 
-/// Reads what a Logon (A) says about cancel on disconnect. Fields that it leaves out are as `configured`.
+/// Reads the cancel-on-disconnect settings from a Logon (A). Omitted fields default to the values in
+/// `configured`.
 pub(crate) fn cancel_on_disconnect(
     message: &Message<'_>,
     configured: CancelOnDisconnect,

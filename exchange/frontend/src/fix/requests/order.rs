@@ -140,8 +140,8 @@ fn read_time_in_force(message: &Message<'_>) -> Result<Result<TimeInForce, Order
     }))
 }
 
-/// Reads when an order with TimeInForce (59) 6 expires: at a time, or at the end of a day in the market's
-/// time zone. `None` if neither field is there.
+/// Reads the expiry of a good-till-date order: either ExpireTime (126), or the end of the day ExpireDate
+/// (432) in the market's time zone. Returns `None` if both fields are absent.
 fn read_expiry(
     message: &Message<'_>,
     calendar: Option<&TradingCalendar>,
@@ -206,7 +206,7 @@ pub(super) fn read_amount(
     }
 }
 
-/// What is wrong with a number.
+/// Why a numeric field of an order is rejected.
 enum NumberError {
     /// The field is not a number.
     Field(FieldError),
@@ -315,9 +315,9 @@ impl NumberReader<'_> {
     }
 }
 
-/// The accepted values of ExecInst (18). Only post only (6) has an effect. The others already describe every
-/// order here: not held, held, OK to cross, do not increase, do not reduce, reinstate on system failure,
-/// reinstate on trading halt, non-negotiable.
+/// The accepted values of ExecInst (18). Only post only (6) has an effect. The others are harmless, because
+/// every order on this exchange behaves that way anyway: not held, held, OK to cross, do not increase, do not
+/// reduce, reinstate on system failure, reinstate on trading halt, non-negotiable.
 const SUPPORTED_EXEC_INSTS: &[u8] = b"156BEFHJN";
 
 /// Returns the field's name if `tag` is unsupported regardless of its value.
@@ -436,7 +436,8 @@ fn instruction_problem(
         }
         QTY_TYPE if value != b"0" => Some(format!("QtyType(854)={shown} is not supported: use 0 (units)")),
         FOREX_REQ if value == b"Y" => Some("ForexReq(121)=Y is not supported".to_owned()),
-        // An instrument's TradingSessionID is its symbol.
+        // The exchange reports each instrument's phase with its symbol as the TradingSessionID (336), so that
+        // is the only value an order may give.
         tags::TRADING_SESSION_ID if value != instrument.symbol.as_bytes() => Some(format!(
             "TradingSessionID(336)={shown} is not supported: use TimeInForce(59) for the auctions"
         )),

@@ -16,7 +16,7 @@ use wire::terms::MAX_QUANTITY_DECIMALS;
 use wire::{AttachmentBuffer, AttachmentKind, ClOrdId, InstrumentId, Price, Qty, Rules, SessionId};
 use zerocopy::IntoBytes;
 
-/// A mass quote whose entries are attached.
+/// A mass quote command and its number of entries. The entries themselves are in the command's attachments.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct QuoteRequest {
     pub(crate) command: MassQuote,
@@ -40,7 +40,8 @@ impl QuoteRequest {
     }
 }
 
-/// The fields of an entry, before its instrument is known.
+/// The raw fields of one quote entry. Prices and sizes stay unparsed until the instrument, and thus their
+/// number of decimals, is known.
 #[derive(Clone, Copy, Default)]
 struct EntryFields<'m> {
     set: ClOrdId,
@@ -222,8 +223,8 @@ fn entry_fields<'m>(
 }
 
 impl EntryFields<'_> {
-    /// Builds the quote entry. An invalid entry is still forwarded, with a rejection code, because rejecting
-    /// it must also cancel the earlier quotes in the engine.
+    /// Builds the quote entry. An invalid entry is still forwarded to the engine, with a rejection code,
+    /// because the engine must cancel the earlier quotes that the entry was meant to replace.
     fn entry(&self, instruments: &Instruments) -> QuoteEntry {
         let instrument = instruments.find_symbol(self.instrument.symbol);
         let name = EntryName {

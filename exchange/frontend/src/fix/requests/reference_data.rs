@@ -16,7 +16,8 @@ pub(crate) struct ReferenceDataRequest {
     pub(crate) id: ClOrdId,
     pub(crate) topic: Topic,
     pub(crate) instruments: InstrumentFilter,
-    /// FullTerms (5048).
+    /// FullTerms (5048): whether the client also wants the non-standard fields, such as price limits and tick
+    /// rules.
     pub(crate) wants_full_terms: bool,
 }
 
@@ -31,7 +32,7 @@ pub(crate) enum DefinitionsRequest {
     Phases(bool),
 }
 
-/// What a client asks for.
+/// The kind of reference data that a FIX client requests, identified by the message that answers it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Topic {
     /// SecurityList (y).
@@ -45,11 +46,11 @@ pub(crate) enum Topic {
 /// SubscriptionRequestType (263).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum SubscriptionType {
-    /// 263=0.
+    /// 263=0: report the current state once.
     Snapshot,
-    /// 263=1: now and whenever it changes.
+    /// 263=1: report the current state, and then every change.
     Subscribe,
-    /// 263=2.
+    /// 263=2: end a subscription.
     Unsubscribe,
 }
 

@@ -12,7 +12,8 @@ use crate::fix::requests::Request;
 use crate::session::{ClientSessions, Out};
 use wire::Nanos;
 
-/// Command window slots reserved for what the next request may add: a cancel or a rejection record.
+/// The number of slots kept free in the window of in-flight commands while cancels are deferred. The client's
+/// next request may need them, for another cancel or for a record of its rejection.
 const SPARE_COMMANDS: usize = 2;
 
 impl ClientSessions {

@@ -1,4 +1,5 @@
-//! Finds the commit that `lockstep --version` shows. `LOCKSTEP_COMMIT` names it where the sources are no git checkout.
+//! Finds the commit that `lockstep --version` shows. When building outside a git checkout, set the
+//! environment variable `LOCKSTEP_COMMIT` to supply it.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,7 +14,7 @@ fn main() {
     println!("cargo::rerun-if-env-changed=LOCKSTEP_COMMIT");
     let branch = git(&["symbolic-ref", "--quiet", "HEAD"]);
     for name in ["HEAD", "logs/HEAD"].into_iter().chain(branch.as_deref()) {
-        // Cargo takes a missing file for a changed one, at every build.
+        // Watch only files that exist. Cargo treats a missing file as changed, and would rebuild every time.
         if let Some(path) = git(&["rev-parse", "--git-path", name]).filter(|path| Path::new(path).exists()) {
             println!("cargo::rerun-if-changed={path}");
         }

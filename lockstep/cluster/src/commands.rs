@@ -105,8 +105,9 @@ pub fn main<S: Service>() -> ExitCode {
     })
 }
 
-/// Ends `check`. A service's log defines nothing that its configuration could contradict, so the cluster need
-/// not run.
+/// The last step of the `check` command: prints the security warnings and declares the configuration valid.
+/// The cluster need not be running, because a service's log, unlike the exchange's, holds no definitions that
+/// the configuration could contradict.
 fn conclude_check(configuration: &node::Configuration) -> anyhow::Result<()> {
     let mut out = stdout();
     if let Some(shortage) = configuration.operators.shortage() {

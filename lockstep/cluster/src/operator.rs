@@ -9,7 +9,8 @@ use node::Configuration;
 use std::io::Write;
 use wire::{Command, Nanos, Rules};
 
-/// Every running node reports its versions within this time.
+/// How long to collect status reports before checking which versions the nodes support. Every running node
+/// reports within this time.
 const STATUS_TIME: Nanos = Nanos::from_millis(2_500);
 
 #[derive(clap::Args)]
@@ -32,8 +33,9 @@ impl OperatorArgs {
     }
 }
 
-/// The command that activates this build's revision. It names the lowest version of the service, so that the
-/// active version stays as it is.
+/// Builds the command behind `activate`, which turns on this Lockstep release's features (its revision). The
+/// command also has a field for the service's own version. That is set to 1, the lowest, so that the
+/// service's active version does not change.
 pub(crate) fn activation() -> AdminCommand {
     AdminCommand::of(&service_activation(Rules(1)))
 }
@@ -73,8 +75,10 @@ fn check_version(client: &mut InstructionClient, version: Rules, out: &mut impl 
     Ok(())
 }
 
-/// Requires a report from every node. An engine of release 0.3.0 does not recognise the activation, so one
-/// that came back later would diverge instead of stopping with an explanation.
+/// Checks that every configured node supports `revision`, the level of Lockstep features about to be
+/// activated. All nodes must be running and report. An engine of release 0.3.0 does not recognise the
+/// activation command, so if one were down now and came back later, it would diverge instead of stopping with
+/// an explanation.
 fn check_revision(client: &mut InstructionClient, revision: u8) -> anyhow::Result<()> {
     for node in client.configuration().nodes.clone() {
         let known = loop {

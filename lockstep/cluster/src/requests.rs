@@ -30,7 +30,8 @@ impl Target {
             if credentials.is_none() {
                 return Some(node.reachable(node.listeners.fix?).to_string());
             }
-            // A certificate names the host as the configuration writes it, not by its resolved address.
+            // For TLS, connect by the host name in the configuration, because the gateway's certificate is
+            // issued for that name and not for the resolved IP address.
             let address = node.reachable(node.listeners.fix_tls?);
             let is_at_host = address.ip() == *node.address.ip();
             Some(if is_at_host {

@@ -21,8 +21,8 @@ type TlsStream = StreamOwned<ClientConnection, TcpStream>;
 
 /// The TLS settings and the identity of a [secure client](crate::Client::secure).
 ///
-/// Every constructor takes `authority`, a PEM file with the certificates that may sign a gateway's. It fails
-/// with the file's name if a file cannot be used.
+/// Every constructor takes `authority`, a PEM file with the CA certificates against which a gateway's
+/// certificate is verified. If a file cannot be used, the constructor returns an error that names the file.
 #[derive(Clone, Debug)]
 pub struct Credentials {
     tls: Arc<ClientConfig>,
@@ -80,7 +80,8 @@ impl Credentials {
     }
 }
 
-/// Reads the response to a Logon. No later bytes are lost, because the gateway sends nothing more unasked.
+/// Reads the response to a Logon. The temporary read buffer can be dropped afterwards, because the gateway
+/// sends nothing else until the client's next message.
 fn await_logged_on(stream: &mut TlsStream) -> io::Result<()> {
     let (mut reader, mut buffer) = (MessageReader::default(), [0; 512]);
     loop {
@@ -96,7 +97,8 @@ fn await_logged_on(stream: &mut TlsStream) -> io::Result<()> {
     }
 }
 
-/// `own` holds the paths of the client's certificate and private key, if it presents one.
+/// Builds the TLS client configuration. `own` holds the paths of the client's certificate and private key, if
+/// it presents one.
 fn tls(authority: &Path, own: Option<(&Path, &Path)>) -> io::Result<Arc<ClientConfig>> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates(authority)? {

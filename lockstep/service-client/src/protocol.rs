@@ -15,7 +15,8 @@ pub const MAX_CALLER_BYTES: usize = 64;
 pub const MAX_IN_FLIGHT: usize = 1_024;
 /// A gateway closes a connection without a subscription after this long without a message.
 pub const IDLE_TIMEOUT: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// The payload of Open by which a client says that it reads replies longer than [`MAX_BODY_BYTES`].
+/// A client sends this as the payload of its `Open` message to declare that it accepts replies longer than
+/// [`MAX_BODY_BYTES`].
 pub const READS_LONG_REPLIES: &[u8] = &[1];
 /// The first bytes of every message head. The digit is the protocol version.
 const MAGIC: [u8; 3] = *b"LS1";
@@ -43,8 +44,9 @@ pub enum Kind {
     Reply = 17,
     /// The request made the service panic, and had no effect.
     Failed = 18,
-    /// There is no such session, so this copy of the request was not executed. With a payload, the session
-    /// exists and an earlier copy was executed, but its long reply cannot be delivered.
+    /// With an empty payload: the request's session does not exist, so this transmission of the request was
+    /// not executed. With a non-empty payload: the session exists and an earlier transmission was executed,
+    /// but its long reply cannot be delivered.
     Expired = 19,
     /// An acknowledgement without a reply: the session was closed, or has already executed a later request.
     Done = 20,
@@ -60,11 +62,14 @@ pub enum Kind {
     Following = 24,
     /// The gateway has accepted a Logon.
     LoggedOn = 25,
-    /// Only in the log: a leading part of a long reply.
+    /// One of the parts into which a long reply is split, other than the last. Used only in the log, never
+    /// sent to clients.
     ReplyPart = 32,
-    /// Only in the log: a leading part of a long publication. It takes a publication number.
+    /// One of the parts into which a long publication is split, other than the last. Each part consumes a
+    /// publication number. Used only in the log, never sent to clients.
     PublicationPart = 33,
-    /// Only in the log: revision 1 is active, and `number` is the next publication.
+    /// Records that revision 1 of Lockstep's features has been activated. `number` is the number of the next
+    /// publication. Used only in the log, never sent to clients.
     Activated = 34,
 }
 
@@ -170,7 +175,8 @@ impl MessageReader {
         Ok(message)
     }
 
-    /// Whether the buffer holds the start of a payload that has not been polled.
+    /// Whether the next message's head and at least part of its payload have arrived, but the message has not
+    /// been returned by `poll` yet.
     pub(crate) fn is_within_payload(&self) -> bool {
         self.bytes.len() - self.read > size_of::<Head>()
     }

@@ -205,7 +205,8 @@ impl ClientCore for Requester {
     fn handle_refused(&mut self, reason: &str) {
         let refused = || Err(Error::Refused(format!("not executed: {reason}")));
         self.finished.extend(self.waiting.drain(..).map(|pending| (pending.ticket, refused())));
-        // A request that may have been executed keeps trying, since another gateway may yet return its reply.
+        // Fail only the requests that cannot have been executed. Keep retrying the others, since another
+        // gateway may yet return their replies.
         for index in 0..self.slots.len() {
             if self.slots[index].pending.as_ref().is_some_and(|pending| pending.copies == 0) {
                 self.finish(index, refused());
@@ -223,7 +224,8 @@ impl ClientCore for Requester {
                 self.waits_since = self.is_waiting().then_some(now);
             }
         }
-        // On a slow link, a long reply takes more than the patience to arrive.
+        // Restart the gateway timeout while a reply is partly received. On a slow link, a long reply can take
+        // longer than `patience` to arrive.
         if self.reader.as_ref().is_some_and(MessageReader::is_within_payload) {
             self.waits_since = self.waits_since.and(Some(now));
         }

@@ -41,8 +41,9 @@ pub(crate) struct Connected<C> {
     buffer: Vec<u8>,
 }
 
-// The trait objects of TLS would otherwise take these traits away from the public clients. They run none of
-// the user's code, so a panic there cannot leave them half changed.
+// The trait objects used for TLS are not unwind-safe automatically, so without these impls the public client
+// types would not be either. This is sound because those objects never call the user's code, so a panic in
+// user code cannot leave them half updated.
 impl<C: UnwindSafe> UnwindSafe for Connected<C> {}
 impl<C: RefUnwindSafe> RefUnwindSafe for Connected<C> {}
 

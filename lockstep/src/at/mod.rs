@@ -107,8 +107,9 @@ fn state_in_log(log: &Path, at: Nanos, limits: Limits) -> anyhow::Result<Replica
     Ok(replica)
 }
 
-/// Interprets a time for this log. The log's time may have been reset backwards, so this consults the newest
-/// snapshot, which records where that happened.
+/// Converts the time `at` into a cut-off that tells which frames of this log to include. Timestamps alone are
+/// not enough, because an operator may have reset the log's time backwards. The newest snapshot records where
+/// that happened.
 pub(crate) fn moment_in(log: &Path, at: Nanos) -> engine::Moment {
     engine::Moment::by_snapshots(&SnapshotStore::open_read_only(&log.with_file_name("snapshots")), at)
 }

@@ -16,7 +16,8 @@ pub(crate) fn of(configuration: &Configuration, config: &Path) -> Option<Welcome
     let scheme = if configuration.web.tls.is_some() { "https" } else { "http" };
     let instrument = configuration.instruments.first();
     let mut text = "Lockstep is up.\n".to_owned();
-    // The output of `up` often ends in a log file, so a cluster that has secrets shows none of them.
+    // The output of `up` often ends up in a log file, so do not print the API token if the cluster is
+    // secured.
     let is_secure = configuration.network.key.is_some() || configuration.fix.credentials.is_some();
     let token = if is_secure {
         let keys = web.keys.as_ref()?.display();

@@ -94,7 +94,8 @@ impl StatementArgs {
         let mut writer = StatementWriter::new(self, out);
         let [before, until] =
             [Nanos(from.0.saturating_sub(1)), to].map(|time| crate::at::moment_in(&self.log, time));
-        // Start with the snapshot's timestamp, in case no frame in the period follows it.
+        // The time of the closing balance. Initialise it with the time of the starting state (a snapshot, if
+        // one was loaded), in case no frame is replayed after that.
         let mut closed_at = replica.stream_state().timestamp();
         execute(replica, Span { log: &self.log, until: Seq(u64::MAX) }, |replica| {
             let (exchange, at) = (replica.machine(), replica.position());

@@ -25,8 +25,8 @@ pub(super) struct Posting {
 #[derive(Debug, Default)]
 pub(super) struct PostingFinder {
     transfers: TransferTracker,
-    /// The full client ids, where they are too long for a `ClOrdId` key, of open holds and of the transfer
-    /// whose legs are being read.
+    /// Maps a `ClOrdId` key to the id as the client sent it, for ids too long to fit in the key. An entry is
+    /// kept while its hold is open, or until the last leg of its multi-leg transfer has been read.
     long_ids: BTreeMap<ClOrdId, String>,
 }
 

@@ -8,11 +8,13 @@ use std::fmt;
 use transit::{Amount, Entry, EntryKind, Listed, Remittance, credit_id};
 use wire::ClOrdId;
 
-/// Identifies a request by its credit id and its digest. The id alone is not enough, because a cluster that
-/// has lost a request may accept a different one under the same id.
+/// Identifies a cross-cluster transfer request by the id of its credit in the receiving cluster and by a hash
+/// of the request. The id alone is not enough, because a cluster that has lost a request may accept a
+/// different one under the same id.
 pub(crate) type Key = (ClOrdId, [u8; 16]);
 
-/// A request whose posts and credits are not equal.
+/// A cross-cluster transfer request for which the amount that the sender posted differs from the amount
+/// credited or returned.
 #[derive(Clone, Debug)]
 struct Tally {
     request: Remittance,
@@ -26,14 +28,14 @@ pub(crate) struct Book {
     from: String,
     to: String,
     tallies: BTreeMap<Key, Tally>,
-    /// Credits with no request attached. Each stays here until a transfer with the same id and terms is
-    /// found.
+    /// Credits in the receiving cluster that do not record which transfer request they belong to. Each stays
+    /// here until the sending cluster shows a transfer with the same id and terms.
     anonymous: BTreeMap<ClOrdId, Entry>,
     /// The ids of all credits.
     credited: BTreeSet<ClOrdId>,
-    /// The open transfers, as last read.
+    /// The transfers that the sending cluster has neither posted nor voided yet, as of the last read.
     open: BTreeMap<Key, Vec<Listed>>,
-    /// The number of posts.
+    /// How many posted transfers have been read from the sending cluster.
     posted: usize,
 }
 
@@ -45,7 +47,8 @@ pub enum DifferenceKind {
     /// Money was created: the receiver credited the transfer, but it is neither posted nor open at the
     /// sender.
     Made,
-    /// The transfer is open, but the receiver has credited a different request under its id.
+    /// The transfer is still open at the sender, but the receiver has already used the transfer's credit id
+    /// to credit a different request.
     IdTaken,
 }
 
@@ -79,24 +82,27 @@ impl fmt::Display for Difference {
 /// The result of a comparison.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// Transfers that both sides have.
+    /// The number of transfers that are recorded in both clusters' ledgers.
     pub agreed: usize,
-    /// Transfers that are credited, and not posted yet.
+    /// The number of transfers that the receiver has credited but the sender has not posted yet.
     pub in_flight: usize,
-    /// Transfers that are not credited yet.
+    /// The number of open transfers that the receiver has not credited yet.
     pub waiting: usize,
     /// The discrepancies found.
     pub differences: Vec<Difference>,
 }
 
-/// The next thing that a repair does for a request.
+/// The next action that `lockstep coordinate --repair` takes to make two clusters agree on one transfer
+/// request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Fix {
     /// Post this open transfer, which has already been credited.
     Post(Listed),
-    /// Void this debit from an earlier repair, whose matching credit no longer exists.
+    /// Void this open transfer. An earlier repair created it as the debit for a credit that the receiving
+    /// cluster has since lost.
     Void(Listed),
-    /// Credit this open transfer under a new id, because another credit has used its own.
+    /// Credit this open transfer under a new id, because a different credit has already used the transfer's
+    /// regular credit id.
     Carry(Listed),
     /// Credit `amount`, which was posted but not credited. `is_id_free` is true if no credit has used the
     /// request's regular credit id.
@@ -151,8 +157,8 @@ impl Book {
         let (key, is_post) = (self.key(&request), entry.kind == EntryKind::Posted);
         if is_post {
             self.posted += 1;
-            // A post can land between reading the open transfers and reading the entries. Remove the transfer
-            // from `open`, or a repair would credit it a second time.
+            // The transfer may have been posted after the open transfers were read, and so still be listed in
+            // `open`. Remove it from there, or a repair would credit it a second time.
             let posted_id = entry.credit_id;
             if let Some(open) = self.open.get_mut(&key) {
                 open.retain(|transfer| transfer.credit_id != posted_id);
@@ -181,8 +187,9 @@ impl Book {
         self.tallies.get(key).map(|tally| tally.balance).unwrap_or_default()
     }
 
-    /// Adds this book's counts and discrepancies to `result`. Only ids that were already `unsettled` before
-    /// the latest reads are reported, because newer imbalances may just be transfers in progress.
+    /// Adds the counts and discrepancies for this direction of transfers to `result`. A discrepancy is
+    /// reported only if its credit id is in `unsettled`, the ids that were already out of balance before the
+    /// clusters were last read. A newer imbalance may just be a transfer in progress.
     pub(crate) fn compare(&self, unsettled: &BTreeSet<ClOrdId>, result: &mut Comparison) {
         let mut differ = |id: ClOrdId, transfer, kind| {
             if unsettled.contains(&id) {

@@ -145,8 +145,9 @@ impl Console<'_> {
                         remaining.len()
                     ));
                 }
-                // A pair that cannot be linked is not a failure if its books agree, since two clusters may
-                // never exchange money.
+                // The two clusters are not set up for fenced transfers: one lacks a transit account or has
+                // too old a rules version. That is not a failure if their ledgers agree, since they may never
+                // exchange money.
                 Err(error @ (Error::NoTransitAccount { .. } | Error::OldRules(_)))
                     if self.is_in_order(sides).await =>
                 {

@@ -117,8 +117,9 @@ impl Named {
     }
 }
 
-/// Reads the books of two clusters consistently. All data from a cluster comes from one history, and reads
-/// are monotonic: a response older than an earlier one is discarded and retried.
+/// Reads two clusters' records of their transfers consistently. Reading fails if a cluster fails over or is
+/// restored meanwhile, so that all of its data comes from the same log. Reads are also monotonic: a response
+/// older than an earlier one is discarded and retried.
 pub(crate) struct Pair<'a, C> {
     pub(crate) clusters: &'a C,
     pub(crate) sides: [&'a Named; 2],
@@ -126,11 +127,12 @@ pub(crate) struct Pair<'a, C> {
     pub(crate) positions: [std::cell::Cell<Option<Position>>; 2],
     /// The pagination cursor into each cluster's entries.
     listed: [u64; 2],
-    /// The book of each direction, indexed by the sending side.
+    /// The reconciliation state for each direction of transfers, indexed by the sending cluster's place in
+    /// `sides`.
     pub(crate) books: [Book; 2],
 }
 
-/// Runs `attempt`, restarting it up to `RESTARTS` times if a cluster's history changes meanwhile.
+/// Runs `attempt`, restarting it up to `RESTARTS` times if a cluster fails over or is restored meanwhile.
 pub(crate) async fn in_one_history<T>(attempt: impl AsyncFn() -> Result<T, Error>) -> Result<T, Error> {
     for _ in 0..RESTARTS {
         match attempt().await {
@@ -151,8 +153,9 @@ impl<'a, C: Clusters> Pair<'a, C> {
         self.positions[side].get().unwrap_or_default()
     }
 
-    /// Records a response's position. Returns false if it is older than one already seen, and fails if the
-    /// history has changed.
+    /// Records the log position that cluster `side` reported in a response. Returns false if the position is
+    /// older than one already seen. Fails if its history id has changed, which means that the cluster has
+    /// failed over or been restored.
     fn observe(&self, side: usize, position: Position) -> Result<bool, Error> {
         let known = self.positions[side].get().unwrap_or(position);
         if known.history != position.history {
@@ -162,7 +165,8 @@ impl<'a, C: Clusters> Pair<'a, C> {
         Ok(position.seq >= known.seq)
     }
 
-    /// Sends a step until its outcome is known.
+    /// Sends one ledger operation (such as a credit, post or void) to cluster `side`, and retries until the
+    /// outcome is known.
     pub(crate) async fn execute(&self, side: usize, action: &Action) -> Result<Outcome, Error> {
         let accept = |answer| {
             let Answer::Step(result) = answer else { return Ok(None) };
@@ -193,8 +197,9 @@ impl<'a, C: Clusters> Pair<'a, C> {
         self.sides[side].request(self.clusters, &Action::Poll(Poll { partners: vec![partner] }), accept).await
     }
 
-    /// Reads the entries added since the previous call. Pages alternate between the clusters, so that most
-    /// entries are matched and dropped early.
+    /// Reads the posts, credits and returns that both clusters have booked since the previous call. It
+    /// fetches a page from each cluster in turn, so that most entries soon meet their counterpart and can be
+    /// dropped from memory.
     pub(crate) async fn read_entries(&mut self) -> Result<(), Error> {
         let mut has_more = [true; 2];
         while has_more.contains(&true) {
@@ -256,9 +261,10 @@ pub async fn compare(
         let mut pair = Pair::new(clusters, sides);
         pair.read_entries().await?;
         let unsettled = pair.books.each_ref().map(Book::unsettled);
-        // The order of reads rules out false alarms. A transfer seen as posted so far must appear as credited
-        // by the second read of entries. One seen as credited must either still be open, or appear as posted
-        // by that read.
+        // Transfers keep running during the comparison. To avoid false alarms, read the open transfers next
+        // and then the entries a second time. A transfer that the first read showed as posted must appear as
+        // credited by the second. A transfer that the first read showed as credited must either still be
+        // open, or appear as posted by the second.
         pair.read_open().await?;
         pair.read_entries().await?;
         let stop = pair.stop().await?;

@@ -32,14 +32,16 @@ use transit::{
 };
 use wire::{ClOrdId, Nanos};
 
-/// The maximum number of steps in flight to one cluster. This fits within the limit of a bulk request, and
-/// within half of an API key's default rate limit.
+/// The maximum number of transfer steps (credits, cancels, posts and voids) in flight to one cluster. This
+/// fits within the limit of a bulk request, and within half of an API key's default rate limit.
 const MAX_IN_FLIGHT: usize = 500;
-/// The number of transfers held in memory per route at which listing pauses until some complete.
+/// Once this many transfers from one cluster to another are held in memory, the coordinator stops fetching
+/// more until some complete.
 const MAX_TRANSFERS: usize = 10_000;
 /// Time between two polls of a cluster.
 const POLL_INTERVAL: Nanos = Nanos::from_millis(100);
-/// How often listing restarts from the beginning, to pick up transfers that another coordinator abandoned.
+/// How often the coordinator rereads a cluster's list of open transfers from the beginning, to pick up
+/// transfers that another coordinator abandoned.
 const RESCAN_INTERVAL: Nanos = Nanos(10 * Nanos::SECOND.0);
 /// The initial retry delay. It doubles after each consecutive failure.
 const FIRST_RETRY: Nanos = Nanos::from_millis(50);
@@ -50,11 +52,13 @@ const LAST_POLL_RETRY: Nanos = Nanos(2 * Nanos::SECOND.0);
 /// After this many consecutive failed polls, a cluster counts as down and its transfers are dropped from
 /// memory until it responds again.
 const POLLS_UNTIL_DOWN: u32 = 3;
-/// If its steps keep failing for this long, a coordinator stops claiming a share of the transfers, so that
-/// others take them over.
+/// Coordinators divide the open transfers among themselves. If a coordinator's requests to a cluster keep
+/// failing for this long, it stops claiming its share, so that the other coordinators take those transfers
+/// over.
 const FAILING_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
-/// How long transfers must be stopped before that is reported. A briefly lagging web node looks the same as a
-/// cluster that has lost history.
+/// How long transfers between two clusters must have been stopped before the coordinator reports it. The
+/// delay avoids false alarms, because a briefly lagging web node looks the same as a cluster that has lost
+/// part of its log.
 const REPORT_AFTER: Nanos = Nanos(2 * Nanos::SECOND.0);
 /// How often a problem that needs an operator is reported again.
 const REPORT_INTERVAL: Nanos = Nanos(60 * Nanos::SECOND.0);
@@ -68,10 +72,12 @@ pub struct ClusterId(pub usize);
 pub enum Action {
     /// Read the cluster's position, links and open transfers.
     Poll(Poll),
-    /// Execute a fenced step, which the engine rejects if the link to the other cluster has changed.
+    /// Execute a step of a transfer or repair, with fencing. The step names the link (this cluster's record
+    /// of the other cluster's log history) that it expects, and the engine rejects the step if the link has
+    /// changed.
     Step(Instruction),
-    /// Credit, cancel, post or void without fencing, because the two clusters are not linked. `relies_on` is
-    /// zero.
+    /// Credit, cancel, post or void without fencing, because the two clusters keep no links (records of each
+    /// other's log position). The instruction's `relies_on` field is zero.
     Unfenced(Instruction),
     /// Read a page of a transit account's entries.
     Entries {
@@ -178,7 +184,8 @@ enum Phase {
 struct Progress {
     transfer: Listed,
     phase: Phase,
-    /// The log position of the receiving cluster's response. The post or void names it as its dependency.
+    /// The receiving cluster's log position when it answered the credit or cancel. The post or void passes it
+    /// to the sending cluster, which records that its own log depends on that position.
     answered_at: Position,
     /// The number of consecutive failed attempts, which drives the backoff.
     failures: u32,
@@ -194,7 +201,8 @@ type TransferKey = (RouteId, ClOrdId);
 /// The transfers from one cluster to another.
 #[derive(Clone, Debug, Default)]
 struct Route {
-    /// What the sending cluster has reported about the other one.
+    /// The sending cluster's last poll response about the receiving cluster, used to decide whether transfers
+    /// may run.
     view: Option<View>,
     /// The pagination cursor into the sender's open transfers.
     listed: u64,
@@ -209,7 +217,8 @@ struct Pair {
     state: PairState,
     /// Incremented on every state change, so that responses to requests from an earlier state can be ignored.
     generation: u64,
-    /// When the next link update may be sent, or `None` while one is in flight.
+    /// When the next request to update a link (one cluster's record of the other's log position) may be sent,
+    /// or `None` while such a request is in flight.
     link_at: Option<Nanos>,
     report_at: Nanos,
     is_reported: bool,
@@ -322,7 +331,7 @@ impl Coordinator {
         self.clusters[id.0].name.clone().unwrap_or_default()
     }
 
-    /// Whether a cluster's name is known, and no other one has it.
+    /// Whether the cluster has reported its name, and no other cluster has reported the same name.
     fn has_own_name(&self, id: ClusterId) -> bool {
         let name = &self.clusters[id.0].name;
         name.is_some() && self.clusters.iter().filter(|cluster| cluster.name == *name).count() == 1
@@ -461,8 +470,8 @@ impl Coordinator {
             if !self.has_own_name(id) {
                 self.events.push_back(Event::SameName { name });
             }
-            // The cluster's name is new or has changed, so views obtained under its old name are invalid.
-            // Poll all clusters again.
+            // The cluster has reported its name for the first time, or a different name. Polls identify
+            // partner clusters by name, so discard the earlier poll results and poll all clusters again.
             for other in (0..self.clusters.len()).map(ClusterId) {
                 self.clear_views(now, other);
                 self.clusters[other.0].poll_at = now;
@@ -485,8 +494,8 @@ impl Coordinator {
     }
 
     fn report_unknown(&mut self, now: Nanos, id: ClusterId, mut names: Vec<String>) {
-        // Report a name as unknown only once every cluster has responded, since a silent one could have that
-        // name.
+        // `names` are destination clusters of open transfers. Report one as missing from the configuration
+        // only once every configured cluster has responded, since a silent cluster could have that name.
         let is_possible =
             |name: &String| self.clusters.iter().any(|it| it.name.as_ref().is_none_or(|it| it == name));
         names.retain(|name| !is_possible(name));
@@ -546,7 +555,8 @@ impl Coordinator {
         if has_new_share || listing.has_more {
             self.clusters[from.0].poll_at = now;
         }
-        // Skip debits booked by a repair, which posts or voids them itself.
+        // Skip open transfers that `lockstep coordinate --repair` created. The repair posts or voids those
+        // itself.
         for transfer in listing.sent.into_iter().filter(|transfer| !transfer.is_repair) {
             let id = transfer.credit_id;
             route.transfers.entry(id).or_insert_with(|| {
@@ -577,8 +587,8 @@ impl Coordinator {
         let Listed { request, amount, .. } = &progress.transfer;
         let next = match (progress.phase.clone(), outcome) {
             (phase, Outcome::Later(_)) => Err(phase),
-            // The link changed, so the credit that a post depends on may have been lost. Start again from the
-            // credit.
+            // The step was fenced off, as happens after a failover, restore or repair. The receiving cluster
+            // may have lost the credit, so start the transfer again from the credit step.
             (_, Outcome::LinkChanged) => Err(Phase::Credit),
             (Phase::Credit, Outcome::Done) => Ok(Phase::Post),
             (Phase::Credit, Outcome::Refused(refusal)) => Ok(Phase::Cancel { refusal }),

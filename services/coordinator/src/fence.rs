@@ -9,15 +9,16 @@
 
 use transit::{Link, Position, Token};
 
-/// What a cluster has last reported about another one.
+/// What one cluster reported in its last poll response about its relation to a partner cluster. The two views
+/// of a pair decide whether its transfers may run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct View {
     /// The reporting cluster's own position.
     pub(crate) position: Position,
     /// The reporting cluster's link to its partner, or `None` if it has no transit account for that partner.
     pub(crate) link: Option<Link>,
-    /// The position that the partner depended on at the time of the poll, and whether the reporting cluster's
-    /// log contains it.
+    /// The position in the reporting cluster's log that the partner depended on when the poll was sent, and
+    /// whether that log still contains the position.
     pub(crate) checked: Option<(Position, bool)>,
 }
 
@@ -65,14 +66,16 @@ pub(crate) enum PairState {
     /// Transfers run without fencing. The clusters have never been linked and cannot be, because one is below
     /// rules version 6 or has no transit account.
     Unfenced,
-    /// The link stored in cluster `side` must be updated to its partner's current history before transfers
-    /// can run.
+    /// Transfers are paused because the link in cluster `side` (its record of the partner's log position)
+    /// does not name the partner's current history id, as after a failover. The link must first be changed
+    /// from `expected` to `next`.
     Linking {
         side: usize,
         expected: Link,
         next: Link,
     },
-    /// Both links are up to date, and transfers run fenced by these histories and this repair number.
+    /// Each cluster has recorded the other's current history id, so transfers run. Every step carries a
+    /// history id and the number of the last repair as fencing tokens.
     Fenced {
         histories: [Token; 2],
         repair: Token,
@@ -97,8 +100,9 @@ impl PairState {
             let (relied_on, other) = (expected.position, views[1 - side]);
             let seq = match other.checked {
                 _ if relied_on.history == other.position.history => continue,
-                // This is the first link. Earlier unfenced transfers may depend on any event so far, so
-                // record the partner's current position.
+                // This cluster has never recorded a position of its partner. Transfers that ran without
+                // fencing until now may depend on any of the partner's events, so record the partner's
+                // current position.
                 _ if relied_on.history == Token(0) => other.position.seq,
                 Some((checked, true)) if checked == relied_on => relied_on.seq,
                 Some((checked, false)) if checked == relied_on => return Self::Stopped(Stop::Lost(1 - side)),

@@ -57,7 +57,8 @@ pub(crate) struct WebNodes {
 }
 
 impl WebNodes {
-    /// The web nodes of each cluster, with a client that trusts the certificates of this host.
+    /// Creates one `WebNodes` per cluster. They share an HTTP client that trusts this host's root
+    /// certificates.
     pub(crate) fn of(clusters: Vec<ClusterEntry>) -> anyhow::Result<Vec<Self>> {
         let http = client::HttpClient::with_limits(LIMITS);
         let http = anyhow::Context::context(http, "cannot read the certificates of this host")?;

@@ -1,5 +1,6 @@
-//! Executes steps between clusters that are not linked, using only endpoints that every release's web nodes
-//! provide (docs/reference/wallet.md). These steps are idempotent, but are not fenced against lost history.
+//! Executes the steps of a transfer (credit, cancel, post and void) between clusters that do not track each
+//! other's log position, using only endpoints that every release's web nodes provide
+//! (docs/reference/wallet.md). These steps are idempotent, but are not fenced against lost history.
 
 use crate::http::{HttpRequest, Response};
 use serde_json::{Value, json};
@@ -9,7 +10,8 @@ use transit::{
 };
 use wire::{AccountName, ClOrdId, CurrencyCode, ParticipantId};
 
-/// Builds the HTTP request for a step, or returns `None` if the step requires linked clusters.
+/// Builds the HTTP request for a credit, cancel, post or void. Returns `None` for any other step, since those
+/// exist only with fencing.
 pub(crate) fn request(instruction: &Instruction) -> Option<HttpRequest> {
     let request = |method, path, body| Some(HttpRequest { method, path, body });
     // The ids of credits are hexadecimal digits, so they need no escaping in a path.
@@ -136,8 +138,8 @@ fn cancelled(via: AccountName, credit_id: ClOrdId, body: &Value) -> Option<Outco
     }
 }
 
-/// The lowest cursor among a poll's partners. Older web nodes have a single list for all partner clusters,
-/// which must be read from there.
+/// The lowest pagination cursor among the partner clusters in a poll. Older web nodes keep a single list of
+/// open transfers for all partners, so reading must start at the lowest cursor.
 fn first_listed(poll: &Poll) -> Option<u64> {
     poll.partners.iter().filter_map(|partner| partner.after).min()
 }

@@ -133,8 +133,9 @@ impl MessageArchive {
     /// Records, for retention, that no message appended so far is newer than `at`.
     pub(crate) fn mark(&mut self, at: Nanos) {
         if self.marks.back().is_none_or(|(last, _)| at.since(*last) >= MARK_INTERVAL) {
-            // Use an indexed offset, because reads start from one and retention must not cut into the range
-            // they need.
+            // Retention may later trim the file up to this offset, so take it from the sparse index. A read
+            // starts at the preceding index entry, and would fail if the file were trimmed between two
+            // entries.
             self.marks.push_back((at, self.index.last().copied().unwrap_or(0)));
         }
     }

@@ -75,9 +75,10 @@ impl PublicCall {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Calls {
     pub(crate) running: BTreeMap<InstrumentId, PublicCall>,
-    /// The instruments whose call the last event has begun or changed.
+    /// The instruments whose auction call (the order collection before an auction) was started or changed by
+    /// the most recent event.
     changed: Vec<InstrumentId>,
-    /// The call that the last event has ended.
+    /// The auction call that the most recent event ended, if any.
     pub(crate) ended: Option<PublicCall>,
 }
 
@@ -86,7 +87,7 @@ impl Calls {
         self.running.get(&id).copied()
     }
 
-    /// The calls that the last event has begun or changed.
+    /// The auction calls that the most recent event started or changed.
     pub(crate) fn changed(&self) -> impl Iterator<Item = (InstrumentId, PublicCall)> {
         self.changed.iter().filter_map(|id| Some((*id, self.get(*id)?)))
     }

@@ -194,7 +194,8 @@ impl FeedChannel {
         }
     }
 
-    /// The feed's kind and its snapshot handover, for registering with the snapshot server.
+    /// The feed's kind, and the handle through which the snapshot server requests and receives snapshots of
+    /// this feed.
     #[must_use]
     pub fn snapshot_source(&self) -> (StreamKind, SnapshotHandover) {
         (self.stream, self.snapshots.clone())

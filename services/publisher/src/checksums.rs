@@ -165,8 +165,9 @@ impl Checksums {
         }
     }
 
-    /// Loads the checksums from a checkpoint. Files shorter than the checkpoint expects are skipped, so that
-    /// data this publisher never had is not mistaken for corruption.
+    /// Loads the checksums from a checkpoint. The checkpoint may come from another publisher, so skip files
+    /// that are shorter than it expects. Otherwise data that this publisher never had would be mistaken for
+    /// corruption.
     pub(crate) fn load(directory: &Path, from: &mut Reader<'_>) -> Result<Files, Malformed> {
         // Checkpoints from earlier releases have no checksum section.
         if from.is_empty() {

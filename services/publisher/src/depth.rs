@@ -179,8 +179,9 @@ impl DepthFeed {
             return;
         }
         self.at = event.header().timestamp;
-        // Publish corrections and busts of trades evicted from memory only since rules version 6. Adding such
-        // messages for earlier events would shift the numbers of all later messages.
+        // A correction or bust may concern a trade that has already been evicted from memory. Publish it only
+        // if rules version 6 or later is active. Doing so for earlier events would change the sequence
+        // numbers of all later messages on replay.
         let old_trade =
             || market.change_of_old_trade(event).filter(|_| market.books().market_orders_name_no_price());
         if let Some(trade) = change.trade.or_else(old_trade) {

@@ -61,7 +61,8 @@ pub struct PublisherNode {
     state: PublishState,
 }
 
-/// Whether messages are sent. A channel must not repeat what an earlier process has sent on it.
+/// Whether the publisher is multicasting yet. After a restart it stays muted while it catches up, so that it
+/// does not repeat messages that it sent before the restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum PublishState {
     /// Muted: the number of events that existed at startup is not known yet.
@@ -108,7 +109,8 @@ impl PublisherNode {
         self.fix = Some((UpdateCollector::default(), sender));
     }
 
-    /// Begins with a checkpoint, if there is one, and returns the last event that it includes.
+    /// Restores the node's state from a checkpoint, if there is one. Returns the position of the last event
+    /// that the state includes.
     pub fn begin(&mut self) -> EventPosition {
         if let Some(mut checkpoints) = self.checkpoints.take() {
             self.position = checkpoints.restore(&mut |from| self.restore(from));

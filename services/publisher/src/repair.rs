@@ -55,8 +55,9 @@ impl Scrubber {
     fn repair(&self) {
         let mut files = BTreeMap::<PathBuf, DamagedFile>::new();
         for (path, block) in self.checksums.take_damaged() {
-            // The last block may be reported twice, before and after it grew. The longer version sorts later
-            // and overwrites the shorter.
+            // A file's last block grows as data is appended, so it may have been reported as damaged twice,
+            // with different lengths. The longer version sorts later and replaces the shorter one in this
+            // map.
             files.entry(path).or_default().blocks.insert(block.begin, block);
         }
         if files.is_empty() {

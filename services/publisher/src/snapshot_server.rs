@@ -18,15 +18,15 @@ use wire::Nanos;
 
 /// The maximum number of concurrent connections.
 const MAX_CONNECTIONS: usize = 64;
-/// How long a client may take for its login, or to receive the next part.
+/// The socket timeout for reading a client's login, and for each write of snapshot data to the client.
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a whole snapshot may take.
+/// The time limit for sending a whole snapshot to one client.
 const SNAPSHOT_TIMEOUT: Nanos = Nanos(60 * Nanos::SECOND.0);
 /// How often the server checks whether to stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The interval between two log lines about the same failure.
 const LOG_INTERVAL: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// The position of the stream's letter in a session name.
+/// The index, within a session name, of the letter that identifies the feed (order-by-order or depth).
 const STREAM_LETTER_INDEX: usize = 3;
 /// The size of a write in bytes.
 const WRITE_LEN: usize = 1 << 16;
@@ -40,7 +40,8 @@ pub struct SnapshotServer {
 }
 
 impl SnapshotServer {
-    /// Binds the address. Clients that name no session get the first feed.
+    /// Binds the listening socket. A client whose login leaves the session name blank is served the first
+    /// feed in `sources`.
     ///
     /// # Errors
     /// The address is not available.
@@ -50,12 +51,12 @@ impl SnapshotServer {
         clock: Clock,
     ) -> io::Result<Self> {
         let listener = TcpListener::bind(address)?;
-        // On Linux this also limits `accept`.
+        // On Linux the read timeout also applies to `accept`, which lets the accept loop check for shutdown.
         SockRef::from(&listener).set_read_timeout(Some(POLL_INTERVAL))?;
         Ok(Self { listener, sources: sources.into(), clock })
     }
 
-    /// Serves until the process is to stop.
+    /// Accepts clients and sends them snapshots until shutdown is requested.
     ///
     /// # Errors
     /// None: temporary failures are retried.
@@ -204,8 +205,8 @@ impl SnapshotHandover {
         self.0.taken.notify_all();
     }
 
-    /// Waits for a snapshot that is recent enough. `None`: none was taken in time, because the feed is still
-    /// catching up.
+    /// Waits for a snapshot that is recent enough. Returns `None` if the publishing thread provides none
+    /// within `timeout`, which happens while the feed is still catching up.
     #[must_use]
     pub fn get(&self, now: Nanos, timeout: Duration) -> Option<Arc<Snapshot>> {
         let old =

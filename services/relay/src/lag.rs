@@ -14,9 +14,9 @@ const MAX_DELAY: Nanos = Nanos(3_600 * Nanos::SECOND.0);
 pub(crate) struct Lag {
     /// Whether the receiving site is connected.
     pub connected: bool,
-    /// The last committed message of this site.
+    /// The number of the last message committed at the primary (sending) site.
     pub known: u64,
-    /// The last message that the receiving site has on its disk.
+    /// The number of the last message that the secondary (receiving) site has on its disk.
     pub held: u64,
     /// The most recent replication delay: the time from sequencing a message until the secondary acknowledged
     /// it as synced.
@@ -60,7 +60,7 @@ impl LagMonitor {
         self.state().lag.connected = false;
     }
 
-    /// Records a committed message of this site.
+    /// Records that the primary site has committed messages up to number `known`.
     pub(crate) fn known(&self, known: u64) {
         let mut state = self.state();
         state.lag.known = state.lag.known.max(known);
@@ -71,7 +71,8 @@ impl LagMonitor {
         self.state().sent.push_back((last, stamp));
     }
 
-    /// Records an acknowledgement of everything up to this message.
+    /// Records that the secondary site has acknowledged all messages up to number `held`, and measures their
+    /// delay.
     pub(crate) fn held(&self, now: Nanos, held: u64) {
         let mut state = self.state();
         state.lag.held = held;
@@ -83,7 +84,7 @@ impl LagMonitor {
         }
     }
 
-    /// Logs the delays since the last call, if there were any.
+    /// Logs percentiles of the replication delays measured since the last call, if there are any.
     pub(crate) fn log_delays(&self) {
         let mut state = self.state();
         if !state.delays.is_empty() {

@@ -20,10 +20,11 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     pub(crate) bytes: Vec<u8>,
-    /// The number and time stamp of the last message in it.
+    /// The number of the last message in the batch. `stamp` is that message's timestamp.
     pub(crate) last: u64,
     pub(crate) stamp: Nanos,
-    /// The last committed message that this site knows of.
+    /// The number of the last message known to be committed at the primary site. It can be ahead of this
+    /// batch.
     pub(crate) known: u64,
 }
 
@@ -57,7 +58,7 @@ impl CommitPosition {
     }
 }
 
-/// The loggers of this site.
+/// The primary site's loggers (replicas of the log), from which the relay reads what it sends.
 #[derive(Debug)]
 pub(crate) struct LocalLoggers {
     pub(crate) loggers: Vec<Peer>,

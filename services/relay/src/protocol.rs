@@ -37,7 +37,7 @@ impl Stream {
         }
     }
 
-    /// The directory name that a logger uses.
+    /// The name of the directory that stores this stream. It is the same as in a logger's data directory.
     pub(crate) const fn directory(self) -> &'static str {
         match self {
             Self::Frames => "log",
@@ -70,7 +70,7 @@ pub(crate) enum HelloReply {
     Refused(String),
 }
 
-/// The last message of a stream that the copy has on its disk.
+/// Identifies the last frame or event that the secondary site has on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CopyPosition {
     /// The frame or event number, or 0 if the copy is empty.
@@ -85,7 +85,7 @@ pub(crate) struct CopyPosition {
 pub(crate) struct BatchHeader {
     /// The total length in bytes of the messages that follow.
     pub(crate) length: u32,
-    /// The last committed message of the sending site.
+    /// The number of the last message committed at the sending site.
     pub(crate) known: u64,
     /// The sending site's clock.
     pub(crate) at: Nanos,

@@ -78,7 +78,7 @@ impl SenderState {
     }
 }
 
-/// The copy's journals.
+/// The secondary site's copy of the primary's data: one journal of frames and one of events.
 struct CopyJournals {
     cluster: u64,
     data: PathBuf,
@@ -95,7 +95,7 @@ impl CopyJournals {
     }
 }
 
-/// Stores the copy until the process is told to stop.
+/// Receives and stores the primary site's frames and events until shutdown is requested.
 ///
 /// # Errors
 /// The address is not available, or the disk fails.
@@ -200,8 +200,8 @@ async fn serve_connection(
         tokio::task::spawn_blocking(move || write(&copy, stream, next, &acknowledge))
     };
     let received = async {
-        // Wait for the writer thread to report where the copy ends. It first has to acquire the journal from
-        // the previous connection.
+        // Wait for this connection's writer thread to report the last stored message. That thread may first
+        // have to wait for the previous connection's writer to unlock the journal.
         let held = acknowledgements.recv().await.context("the copy is out of use")?;
         tracing::info!(%stream, held = held.number, "taking in");
         send_message(&mut to, &HelloReply::Continue(held)).await?;

@@ -1,5 +1,5 @@
-//! The sending site: a node that sends both streams to the other site and reports the copy's lag to the
-//! cluster.
+//! The sending site: a node that sends the committed frames and events to the secondary site, and reports the
+//! replication lag in its status.
 
 use crate::lag::{Lag, LagMonitor};
 use crate::loggers::{Batch, CommitPosition, LocalLoggers};
@@ -56,10 +56,10 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
     send_streams(started, &Destination { to: relay.to, name: relay.name, tls })
 }
 
-/// Sends both streams until the process is told to stop.
+/// Sends the committed frames and events to the secondary site until shutdown is requested.
 ///
 /// # Errors
-/// The certificates cannot be used, or the copy does not match the history here.
+/// The certificates cannot be used, or the secondary's copy does not match this site's log.
 pub fn send_streams(started: &Started, destination: &Destination) -> anyhow::Result<()> {
     let Started { description: configuration, node, clock, shutdown, .. } = started;
     let loggers = configuration.loggers();
@@ -238,7 +238,8 @@ async fn receive_acknowledgements(
     }
 }
 
-/// The node: follows the commit position, and reports the copy's lag.
+/// The relay's part in the cluster: it tracks the commit position that the leading sequencer announces, and
+/// reports the secondary site's replication lag.
 struct RelayNode {
     control: ControlGroup,
     beacon: StatusPublisher,

@@ -33,7 +33,8 @@ pub(super) struct Record {
     /// The committed outcome of each request, keyed by session token and request number.
     outcomes: BTreeMap<(u64, u64), Outcome>,
     publications: Vec<Committed>,
-    /// The leading parts of the long reply or publication that is being recorded.
+    /// A long reply or publication is split over several events. This collects the payloads until the last
+    /// one arrives.
     parts: Vec<u8>,
 }
 
@@ -71,8 +72,8 @@ pub(super) struct Clients<'a, S> {
     /// One link per caller, then one per reader.
     links: Vec<Link>,
     connections: Connection,
-    /// Pins each client to its gateway. Runs with network faults are judged by what the client of each host
-    /// observes.
+    /// If set, a client reconnects to the same gateway instead of failing over to the next. Runs with network
+    /// faults need this, because they check the service as seen from each host.
     stay_with_host: bool,
     think_time: Nanos,
     sent: usize,
@@ -246,8 +247,8 @@ impl<S: Service> Workload for Clients<'_, S> {
         if self.is_after_loss {
             return Ok(());
         }
-        // The timers that fire after the cluster has stopped have no followers, so their publications go
-        // straight into the history.
+        // The epilogue fires the service's remaining timers after the simulated cluster has stopped. No
+        // client is connected by then, so add those timers' publications directly to the history.
         let mut late = Record::default();
         for event in epilogue.events.iter().filter_map(|bytes| Event::read_verified(bytes).ok()) {
             Self::record_event(&mut late, &event)?;

@@ -15,7 +15,8 @@ use wire::{Frame, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, Position, SourceSeq
 /// Each round fires all timers that were pending when it began. The limit ends the run of a service whose
 /// timers always schedule further ones.
 const MAX_ROUNDS: usize = 64;
-/// If a round has more due times than this, several share a tick. Each tick costs snapshots in later checks.
+/// The most tick frames to add for one round of pending timers. With more due times than this, one tick fires
+/// several timers. Ticks are limited because the determinism check takes snapshots after every frame.
 const MAX_TICKS_PER_ROUND: usize = 16;
 /// The due time of a timer whose delay is too long to represent. Such a timer never fires.
 const NEVER: Nanos = Nanos(u64::MAX);
@@ -34,7 +35,8 @@ pub(super) struct Epilogue {
 impl Epilogue {
     pub(super) fn of<S: Service>(frames: &[Rc<[u8]>]) -> Self {
         let mut epilogue = Self::default();
-        // A frame that stops the replica ends `log`. The check for determinism then fails there, and names it.
+        // Ignore a failure here. If a frame stops the replica, it is the last frame in `log`, and the
+        // determinism check, which replays `log`, fails at that frame and reports it.
         let _ = epilogue.run::<S>(frames);
         epilogue
     }

@@ -48,7 +48,7 @@ pub struct Call {
 pub struct History {
     /// The requests, in the order in which they were sent.
     pub calls: Vec<Call>,
-    /// The publications to all followers.
+    /// The publications that were addressed to all subscribers, rather than to one caller.
     pub publications: Vec<Vec<u8>>,
     /// What each [named caller](Simulator::with_callers) has received as a follower: its own publications and
     /// those to all. A caller that has received nothing has no entry.
@@ -96,8 +96,8 @@ impl<S: Service> Simulator<S> {
     }
 
     /// Like [`Simulator::new`], but clients log on, and `request` is also given the sender's name. The two to
-    /// four sending clients take the names in turn. Every caller follows the publications, and a run fails if
-    /// one receives another's.
+    /// four sending clients take the names in turn. Every caller also subscribes to the publications, and a
+    /// run fails if a caller receives one that is addressed to another caller.
     ///
     /// # Panics
     /// If there are no callers.

@@ -20,7 +20,8 @@ pub(super) struct Reader<'a> {
     pub(super) caller: Option<&'a str>,
     /// Only one reader fills [`History::publications`].
     is_first: bool,
-    /// The number of committed publications up to the last one received.
+    /// This reader's position in the list of committed publications: the index just after the last one that
+    /// it received.
     passed: usize,
 }
 
@@ -77,10 +78,12 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Drops what was received, which cannot be checked once committed requests may have been lost.
+    /// Discards the received publications without checking them. Used after a fault that may have lost
+    /// committed requests, when they can differ from the log.
     pub(super) fn discard(&mut self) {
         while let Some(received) = self.core.poll() {
-            // A follower that kept a lost position would reconnect for ever, so it starts again as a program would.
+            // The follower's position was lost from the log, so resuming there would fail on every reconnect.
+            // Subscribe afresh to new publications, as a real program would.
             if matches!(received, Err(Error::HistoryLost(_))) {
                 self.core = Follower::new(0);
             }

@@ -101,7 +101,8 @@ pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
     } else {
         writeln!(out, "{}", prometheus::write(&configuration, None)?)?;
         writeln!(out, "copy {file} to /etc/lockstep/cluster.toml on every host, and start there:")?;
-        // Repeat the first host at the end, for a standalone web node: it is the last process and runs there.
+        // A standalone web node is an extra process at the end of the list, and runs on the first host. So
+        // append the first host again when pairing processes with hosts.
         for (process, host) in processes.iter().zip(args.layout.hosts.iter().chain(args.layout.hosts.first()))
         {
             writeln!(out, "{host}: {}", start_command(&configuration, process))?;

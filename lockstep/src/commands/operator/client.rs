@@ -21,7 +21,8 @@ pub(super) trait ExchangeClient {
     /// carry the approval.
     fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand>;
 
-    /// The hot engine's status supplement, once it has sent one.
+    /// The hot engine's supplement (the extra status report with, for example, its rules version), or `None`
+    /// until one has arrived.
     fn hot_supplement(&self) -> Option<&Supplement>;
 
     /// The cluster's active rules version, or `None` until the hot engine has reported it.
@@ -39,7 +40,8 @@ impl ExchangeClient for InstructionClient {
 
     fn with_operator(&mut self, command: AdminCommand, identity: &Identity) -> anyhow::Result<AdminCommand> {
         use wire::ExtraCommandKind::{CreateKey, RevokeKey, TrustSession};
-        // The bodies of these commands name the operator, but their events do not.
+        // Commands about API keys always get a receipt. Their bodies name the operator, but the events that
+        // they produce do not.
         let is_about_keys = [CreateKey as u8, RevokeKey as u8, TrustSession as u8].contains(&command.kind);
         if command.any_command()?.act().is_some() && !is_about_keys && identity.hand_over.is_none() {
             return Ok(command);

@@ -175,8 +175,9 @@ impl<T: clap::Args> WithIdentity<T> {
         let Self { what, identity, target } = self;
         let mut client = InstructionClient::open(&exchange_schema::ExchangeSchema, target)?;
         let commands = commands(what, &mut client, identity).or_else(|error| {
-            // An unknown instrument or currency may have been listed at run time. Fetching those from the log
-            // is slow, so do it only now, and retry.
+            // An instrument or currency that the configuration file lacks may have been defined while the
+            // exchange was running. Fetching the definitions from the log is slow, so do it only after the
+            // lookup has failed, and then retry.
             let is_unlisted = format!("{error:#}").contains(" lists no instrument ");
             if is_unlisted && client.add_listed() {
                 commands(what, &mut client, identity)

@@ -12,8 +12,9 @@ use wire::market::HouseFees;
 use wire::terms::Transfer;
 use wire::{ClOrdId, CommandKind, Nanos, Rules};
 
-/// With `--hand-over`, how long to wait for the cluster's rules version before continuing without it. This
-/// allows writing the instruction while the cluster is down.
+/// How long to wait for the cluster to report its rules version when `--hand-over` is given. That option
+/// writes the command to a file for a second operator to approve, which must also work while the cluster is
+/// down.
 const HAND_OVER_WAIT: Nanos = Nanos::from_millis(2_500);
 
 /// The arguments of both commands.

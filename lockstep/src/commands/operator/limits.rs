@@ -113,7 +113,8 @@ fn engines<'a>(
     engines.filter_map(|node| Some((*node.address.ip(), board.supplement(node.id)?)))
 }
 
-/// The report of the hot engine.
+/// The hot engine's supplement, the extra status report with its limits and rules version. Returns `None`
+/// until a hot engine has reported its limits.
 pub(super) fn hot_engine<'a>(
     board: &'a StatusBoard,
     configuration: &Configuration,

@@ -22,7 +22,8 @@ pub(crate) struct DisplayedOrder {
 pub(crate) enum ReferenceKind {
     /// Use the exchange's order id, because the order is being displayed for the first time.
     OrderId,
-    /// A new reference, because the order was displayed before, or was not displayed on entry.
+    /// Use a new reference that the feed assigns itself. This applies to an order that was displayed before
+    /// (an iceberg's next slice, for example), or that was not displayed when it was entered.
     Assigned,
 }
 
@@ -57,7 +58,7 @@ impl Feed {
         })
     }
 
-    /// Notes that an order of the book must be displayed when the command is complete.
+    /// Queues an order to be added to the feed once all events of the current command have been applied.
     pub(super) fn display_later(&mut self, order: OrderId, instrument: InstrumentId, kind: ReferenceKind) {
         self.to_display.insert(order, kind);
         self.to_display_in = instrument;
@@ -213,9 +214,10 @@ impl Feed {
         executed
     }
 
-    /// Publishes the size of an auction trade that the buy order did not fully display, so that consumers
-    /// know how much a bust reverses. Only an order execution can be non-printable, so this adds a synthetic
-    /// order and executes it immediately.
+    /// Publishes the full size of an auction trade whose buy order was partly or wholly hidden, so that
+    /// consumers know how much a later bust reverses. The message must be non-printable, since the Cross
+    /// Trade message already counts the volume. In ITCH only an order execution can be non-printable, so this
+    /// adds a synthetic order and executes it immediately.
     fn execute_hidden(&mut self, fill: &Filled) {
         let Some(listing) = self.listings.get_mut(&{ fill.order.terms.instrument }) else { return };
         let Some(price) = listing.scaled(fill.last_price) else { return };

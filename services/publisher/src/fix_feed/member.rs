@@ -40,7 +40,7 @@ pub struct Member {
     /// The instruments of each MDReqID(262) that has subscriptions.
     requests: BTreeMap<Vec<u8>, Vec<InstrumentId>>,
     subscription_count: usize,
-    /// The SecurityStatusReqID(324) for each instrument whose status it has subscribed to.
+    /// The SecurityStatusReqID(324) for each instrument whose trading status the member has subscribed to.
     statuses: BTreeMap<InstrumentId, Vec<u8>>,
     unsent: Vec<u8>,
     ended: Option<DisconnectReason>,
@@ -159,7 +159,7 @@ impl Member {
         self.unsent.len() > self.limits.unsent_bytes
     }
 
-    /// Whether its Logon was accepted, and neither side has logged out.
+    /// Whether the member's Logon was accepted, and neither side has logged out.
     #[must_use]
     pub fn is_logged_on(&self) -> bool {
         self.session.is_logged_on()

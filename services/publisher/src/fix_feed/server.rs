@@ -1,4 +1,5 @@
-//! The FIX thread: listeners, a task for each connection, and the updates of the publishing thread.
+//! The thread that serves market data over FIX. It accepts connections, runs a task for each, and distributes
+//! the market updates that it receives from the publishing thread.
 
 use super::sessions::{CreatedSession, SessionSender};
 use super::{Member, MemberLimits, PublicBooks, Updates};
@@ -126,7 +127,7 @@ impl FixServer {
         Ok(Some((server, sender, SessionSender(session_sender))))
     }
 
-    /// Serves until the process is to stop.
+    /// Serves FIX market data sessions until shutdown is requested.
     pub(crate) fn run(self, shutdown: &Shutdown) -> anyhow::Result<()> {
         let Self { listeners, mut updates, mut sessions, configuration, passwords, checked, clock } = self;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().enable_time().build();
@@ -154,8 +155,9 @@ impl FixServer {
             }
             while !shutdown.requested() {
                 tokio::select! {
-                    // Drain session changes before market updates. The first update enables logons, so all
-                    // earlier password changes must have been applied by then.
+                    // Handle newly created sessions and password changes before market updates. Logons are
+                    // accepted once the first market update has arrived, so all earlier password changes must
+                    // have been applied by then.
                     biased;
                     Some(created) = sessions.recv() => shared.handle_created(created),
                     updates = updates.recv() => match updates {
@@ -211,8 +213,8 @@ impl Shared {
         self.rejections.borrow_mut().log_rejection(self.clock.now(), rejection, from, comp_id);
     }
 
-    /// Registers a session that an operator created through the log, or applies its new password and logs it
-    /// out.
+    /// Registers a FIX session that an operator created at run time. If the session is already registered,
+    /// applies its new password and logs out its client.
     fn handle_created(&self, CreatedSession { comp_id, login, is_earlier }: CreatedSession) {
         let is_configured = self.configuration.sessions.iter().any(|entry| entry.comp_id == comp_id);
         if is_configured || is_earlier && self.created.borrow().contains_key(&comp_id) {
@@ -384,7 +386,8 @@ async fn identify(
     let mut bytes = Zeroizing::new(vec![0; READ_BYTES]);
     let identified = loop {
         tokio::select! {
-            // Check for identification before reading, because any later bytes belong to the FIX session.
+            // Check whether the Logon has been accepted before reading more. Bytes that arrive after that
+            // must go to the FIX session, not to the logon check.
             biased;
             identified = &mut identified => break identified.ok()?,
             read = stream.read(&mut bytes) => {

@@ -41,8 +41,9 @@ impl SessionSender {
         }
     }
 
-    /// Backfills the sessions created up to `checkpoint`, because checkpoints do not store them. Blocks until
-    /// a logger supplies them or the process shuts down.
+    /// Fetches from a logger the sessions that operators created up to event `checkpoint`, and sends them to
+    /// the FIX thread. The publisher has resumed from a checkpoint at that event, and checkpoints do not
+    /// store sessions. Blocks until a logger supplies them or the process shuts down.
     pub(crate) fn send_earlier(&self, loggers: &[Peer], checkpoint: Outbound, shutdown: &Shutdown) {
         for logger in loggers.iter().cycle().take_while(|_| !shutdown.requested()) {
             let mut found = BTreeMap::new();

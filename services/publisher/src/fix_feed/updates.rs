@@ -52,8 +52,8 @@ pub struct Updates {
     pub(super) list: Vec<(InstrumentId, Update)>,
 }
 
-/// Collects [`Updates`]. It stays idle until `take` first returns an image, so it costs nothing while the
-/// publisher catches up.
+/// Collects [`Updates`]. It ignores events until `take` has returned its first full image of the market, so
+/// it costs nothing while the publisher catches up.
 #[derive(Debug, Default)]
 pub struct UpdateCollector {
     /// The updates not yet taken. `None` means that the next `take` must produce a full image.

@@ -24,7 +24,7 @@ const SMALL_MARKET: u64 = 256;
 /// A violated invariant.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Violation {
-    /// The ladders of the order store are inconsistent.
+    /// The order store's ladders (its sorted collections of price levels) are inconsistent.
     #[error("the order store is inconsistent: {0}")]
     Shelf(#[from] Disorder),
     /// The best bid is not below the best offer in continuous trading.
@@ -77,7 +77,8 @@ pub enum Violation {
     /// order count is wrong.
     #[error("the indexes of ClOrdIDs and open orders are inconsistent")]
     Indexes,
-    /// An order with an expiry is not in the heap, or one without is.
+    /// The heap of expiry timers disagrees with an order: the order expires but has no timer, or its timer
+    /// does not match it.
     #[error("order {order} has no expiry timer, or a wrong one")]
     Timer {
         /// The id of the order.
@@ -258,7 +259,8 @@ fn audit_ladders(exchange: &Exchange) -> Result<(), Violation> {
             }
         }
     }
-    // An order has one successor and one ladder, so none was counted twice.
+    // Equal counts prove that the walk visited every open order. It cannot have counted one twice, because
+    // each order belongs to one ladder and links to one next order in its queue.
     if standing == open { Ok(()) } else { Err(Violation::Standing { open, standing }) }
 }
 
@@ -367,8 +369,9 @@ fn audit_holdings(exchange: &Exchange) -> Result<(), Violation> {
     Ok(())
 }
 
-/// Money and shares were neither created nor lost: every currency sums to zero, with the house accounts
-/// `bank` and `fees`.
+/// Checks that money and shares were neither created nor lost. In each currency, all balances plus the
+/// collected fees (the house account `fees`) must equal deposits less withdrawals (owed by the house account
+/// `bank`).
 fn audit_totals(exchange: &Exchange) -> Result<(), Violation> {
     let accounts: &Accounts = &exchange.accounts;
     let mut found: BTreeMap<CurrencyId, i128> = BTreeMap::new();

@@ -16,10 +16,10 @@ use wire::{
 };
 
 impl Exchange {
-    /// Returns the reference data as concatenated, encoded events. They give a reader the same definitions as
-    /// the full history, but each item appears once, with its current settings. All carry the number of the
-    /// last real event (`next - 1`), and give the last command, at position `cause`, as their originating
-    /// command.
+    /// Returns the reference data as concatenated, encoded events. These synthetic events give a reader the
+    /// same definitions as the full history, but each instrument, account and so on appears once, with its
+    /// current settings. Every one carries the sequence number of the last real event (`next - 1`), and names
+    /// the last executed command (at log position `cause`) as its originating command.
     #[must_use]
     pub fn definitions(&self, cause: Position, timestamp: Nanos, next: Outbound) -> Vec<u8> {
         let metadata = EventMetadata {
@@ -93,7 +93,7 @@ impl Exchange {
     }
 }
 
-/// Settings of accounts, participants and sessions that differ from the defaults.
+/// Appends to `to` one event for each account, participant or session setting that differs from its default.
 fn settings(exchange: &Exchange, metadata: EventMetadata, to: &mut Vec<u8>) {
     let (accounts, act, all) = (&exchange.accounts, OperatorAction::default(), InstrumentId::ALL);
     let of_all = (0..).map(AccountId).zip(accounts.accounts.iter()).filter_map(|(account, found)| {

@@ -75,8 +75,9 @@ pub struct Exchange {
     pub(crate) orders: OpenOrders,
     /// An index of the open orders by session.
     pub(crate) session_orders: SessionOrders,
-    /// The ClOrdIDs used today. Before rules version 3, one slot stays free per open order so that every
-    /// order can be cancelled. Since then, eviction guarantees a free slot for the next command.
+    /// The ClOrdIDs used today. A cancel request needs a slot here for its own ClOrdID, so before rules
+    /// version 3 one slot stays free per open order. Since version 3, old ClOrdIDs are evicted instead, which
+    /// guarantees a free slot for the next command.
     pub(crate) cl_ord_ids: ClOrdIdIndex,
     pub(crate) expiries: Expiries,
     pub(crate) trades: Trades,
@@ -110,11 +111,13 @@ pub(crate) struct Scratch {
     pub(crate) allocations: Vec<(Slot, Qty)>,
     /// The orders that a mass command affects, sorted by order id.
     pub(crate) selected: Vec<(OrderId, Slot)>,
-    /// The candidates for cancellation while one command closes all instruments.
+    /// The orders that may have to be cancelled at the close. Set only during a command that closes all
+    /// instruments at once.
     pub(crate) closing: Option<Vec<crate::auctions::phase_ends::FoundOrder>>,
     /// The sessions and API keys whose orders a mass command searches.
     pub(crate) owners: Vec<SessionId>,
-    /// The price corridor of each instrument that the current mass quote has touched so far.
+    /// The lowest and highest price allowed to trade (the corridor) in each instrument that the current mass
+    /// quote has touched so far.
     pub(crate) corridors: Vec<(InstrumentId, (Price, Price))>,
     /// A buffer for assembling attachments.
     pub(crate) attached: AttachmentBuffer,
@@ -255,8 +258,9 @@ impl Exchange {
         self.sessions.report_with(context.events, session, body, self.echoes.get(echo));
     }
 
-    /// Like `report_order`, for an event that also contains the ids `keys` from the current command. If any
-    /// of them is hashed, its full string is attached too.
+    /// Sends an event about an order to the order's session, when the event also contains client ids (`keys`)
+    /// from the current command. An id too long for its field is stored as a hash, so its full string is
+    /// attached to the event too.
     pub(crate) fn report_order_with<B: EventBody, const N: usize>(
         &mut self,
         context: &mut CommandContext<'_>,
@@ -269,7 +273,8 @@ impl Exchange {
         self.echoes.release(echo);
     }
 
-    /// The ladder and the key at which an order rests.
+    /// Where an order rests: its ladder (a side of the book, a side's stop orders, or the auction queue) and
+    /// the sort key of its level on that ladder.
     #[inline(always)]
     pub(crate) fn place(&self, order: &Order, market: &MatchingTerms) -> (LadderId, i64) {
         let side = order.side();
@@ -300,7 +305,8 @@ impl Exchange {
         self.cl_ord_ids.set_state(order.cl_ord_id_ref, ClOrdIdState::Open(slot));
     }
 
-    /// Like [`Exchange::rest_order`], but leaves the state of its ClOrdID to the caller.
+    /// Stores an order and queues it at the back of its price level. Unlike [`Exchange::rest_order`], it
+    /// leaves the caller to mark the order's ClOrdID as open.
     pub(crate) fn insert_order(&mut self, order: &Order, market: &MatchingTerms) -> Slot {
         let (id, at, (ladder, key)) = (order.id(), order.terms().expire, self.place(order, market));
         let slot = self.orders.insert(order);
@@ -386,7 +392,8 @@ impl Exchange {
         }
     }
 
-    /// Whether an index migration is in progress or [`Exchange::end_due`] has work to do.
+    /// Whether housekeeping must run before the next command: a hash index is still being resized, or a timer
+    /// is due (see [`Exchange::end_due`]).
     #[inline(always)]
     fn is_any_due(&self, now: Nanos) -> bool {
         self.has_moving_entries
@@ -568,8 +575,8 @@ impl Exchange {
         self.attribute_command(AnyCommand::Base(input.command), context);
     }
 
-    /// Adds the receipt and a copy of an operator's command to its last event, because the audit trail is
-    /// built from events alone.
+    /// For an operator's command, attaches its `Receipt` (which identifies the operator's request) and a copy
+    /// of the command to the last event that it produced, because the audit trail is built from events alone.
     fn attribute_command(&self, command: AnyCommand<'_>, context: &mut CommandContext<'_>) {
         let is_operators = context.sender.gateway == wire::OPERATORS && command.from_operator();
         if !is_operators || !self.rules.audits_operators() {
@@ -578,17 +585,21 @@ impl Exchange {
         }
         let last = context.events.last().map(|last| wire::Event::read_verified(context.events.bytes(last)));
         if !matches!(last, Some(Ok(event)) if event.attachments().get(AttachmentKind::Echo).is_none()) {
-            // A command without events gets the generic acknowledgement, since released followers stop at an
-            // unknown kind of event. Definitions name no operator in their body, but their receipt does.
+            // The command produced no event that can carry the audit data, so emit a no-op `LimitRaised` for
+            // that purpose. A new kind of event would stop already released programs that follow the event
+            // stream. Commands that define reference data have no operator field, so only their receipt names
+            // the operator.
             self.announce_unchanged_limit(command.act().unwrap_or_default(), context);
         }
-        // The echo comes last, so that it cannot take the space that the receipt needs.
+        // An event has limited space for attachments. Add the receipt first, so that the copy of the command
+        // (`Echo`) cannot crowd it out.
         self.return_receipt(context);
         let echo = wire::operators::Echo { command, attached: context.attachments };
         context.events.change_last(|attached| echo.add_to(attached));
     }
 
-    /// Adds the receipt and the approval of an operator's command to its last event.
+    /// Copies an operator command's `Receipt` attachment and its four-eyes approval, if it has them, to the
+    /// last event that the command produced.
     fn return_receipt(&self, context: &mut CommandContext<'_>) {
         let is_returned = context.sender.gateway == wire::OPERATORS && self.rules.has_attachments();
         if let Some(receipt) = is_returned.then(|| context.attachments.value::<Receipt>()).flatten() {
@@ -613,8 +624,9 @@ impl Exchange {
         }
     }
 
-    /// Emits a `LimitRaised` event that repeats the current value and serves only to carry attachments. It is
-    /// a no-op for readers that do not understand them.
+    /// Emits an event whose only purpose is to carry attachments (optional tagged data after the event's
+    /// body). It is a `LimitRaised` that repeats the current account limit, so readers that do not understand
+    /// the attachments see no change.
     pub(crate) fn announce_unchanged_limit(&self, act: OperatorAction, context: &mut CommandContext<'_>) {
         let (limit, value) = (EngineLimit::Accounts, self.limits.accounts);
         context.events.announce(&LimitRaised { limit, reserved: [0; 3], value, act });
@@ -697,8 +709,8 @@ impl StateMachine for Exchange {
         attachments: Attachments<'_>,
         events: &mut EventSink,
     ) {
-        // Reset the time before checking the approval. The sequencer has already turned its clock back, so
-        // withdrawing the proposal can no longer prevent the reset.
+        // `ResetTime` takes effect even if its four-eyes approval, checked below, was withdrawn in the
+        // meantime: the sequencer has already turned its clock back, and the exchange must follow.
         if let ExtraCommand::ResetTime(_) = command {
             self.reset_time(input.timestamp);
         }
@@ -738,7 +750,8 @@ impl StateMachine for Exchange {
                 crate::audit::after_command(self, input);
             }
             ExtraCommand::RecallIds(_) => self.ledger.recall(RecalledId::all_of(attachments)),
-            // Gateways send no batches under earlier rules versions, so that case needs no rejection.
+            // If the active rules version has no ledger batches, the command is ignored. No rejection is
+            // needed, because gateways send no batches under such a version.
             ExtraCommand::LedgerBatch(batch) if self.rules.has_ledger_batches() => {
                 self.execute_batch(batch, false, context);
                 crate::audit::after_command(self, input);

@@ -36,7 +36,8 @@ pub const MAX_CURRENCY_DECIMALS: u8 = 18;
 /// A currency may have at most this many more decimals than an instrument's price and quantity combined.
 /// Before rules version 6, this also caps a currency's total decimals.
 pub(crate) const MAX_FINER_DECIMALS: u8 = 12;
-/// The most decimal places of a price unit; more could not be told apart within `MAX_PRICE`.
+/// The most decimal places that a price can have. Prices are scaled integers of at most `MAX_PRICE`, which
+/// leaves no room for more.
 pub const MAX_PRICE_DECIMALS: u8 = 12;
 /// The highest fee rate, in millionths of a fill's value (100%).
 pub const MAX_FEE: u32 = 1_000_000;
@@ -51,7 +52,7 @@ const _: () = assert!(
 const _: () = assert!(MAX_QTY.0.checked_mul(MAX_RESTING_ORDERS as u64).is_some());
 // The notional of an order fits a u128: it is at most its quantity times the highest price.
 const _: () = assert!((MAX_QTY.0 as u128).checked_mul(MAX_PRICE.0 as u128).is_some());
-// Prices of one side are negated to compare them.
+// Prices on one side of the book are negated for sorting, so negating a price must not overflow.
 const _: () = assert!(MAX_PRICE.0 > 0 && MAX_PRICE.0 < i64::MAX);
 // References to orders and ClOrdIDs are u32, with one value for "none".
 const _: () = assert!(MAX_RESTING_ORDERS < u32::MAX && MAX_NAMES < u32::MAX);
@@ -85,7 +86,7 @@ pub struct Limits {
     pub trades: u32,
     /// The number of price levels to preallocate, across all books.
     pub levels: u32,
-    /// The number of events per command to preallocate.
+    /// The initial capacity, in events, of the buffer that collects one command's events.
     pub events_reserved: u32,
 }
 

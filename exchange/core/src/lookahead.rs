@@ -30,7 +30,8 @@ const CACHED_INSTRUMENTS: usize = 256;
 pub(crate) const REMEMBERED: usize = 32;
 const _: () = assert!(REMEMBERED.is_power_of_two() && REMEMBERED > LOOKAHEAD);
 
-/// The distance between two pipeline stages, counted in announced commands of the same kind.
+/// A command moves on to its next prefetch stage after this many more commands have entered the same
+/// pipeline.
 const STEP: usize = 2;
 const QUEUE_LEN: usize = 8;
 const _: () = assert!(3 * STEP < QUEUE_LEN);
@@ -57,7 +58,7 @@ impl<T> Queue<T> {
     }
 }
 
-/// An announced cancel or replace.
+/// An upcoming cancel or replace whose data is being prefetched.
 #[derive(Clone, Copy, Debug)]
 struct Change {
     seq: u64,
@@ -68,7 +69,7 @@ struct Change {
     slot: Slot,
 }
 
-/// An announced order, new or replaced.
+/// An upcoming new order or replace whose data is being prefetched.
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     instrument: InstrumentId,
@@ -146,7 +147,8 @@ impl Exchange {
         }
     }
 
-    /// Whether there are too many holdings or instruments for the caches.
+    /// Whether there are too many holdings or instruments to fit in the CPU caches, so that prefetching them
+    /// pays off.
     #[inline(always)]
     fn is_wide(&self) -> bool {
         self.accounts.holdings_len() > CACHED_HOLDINGS || self.instruments.used() > CACHED_INSTRUMENTS
@@ -162,8 +164,9 @@ impl Exchange {
         self.advance_changes(seq, hash);
     }
 
-    /// Called before a cancel or replace executes. Drains the prefetch pipeline when no new announcements are
-    /// advancing it.
+    /// Called before a cancel or replace executes. The prefetch pipeline normally advances when another
+    /// upcoming cancel or replace enters it. If none has arrived lately, this advances it instead, so that
+    /// the last ones still get prefetched.
     #[inline(always)]
     pub(crate) fn finish_changes(&mut self, Seq(now): Seq) {
         if self.lookahead.last_change.wrapping_sub(now) < LOOKAHEAD as u64 / 2

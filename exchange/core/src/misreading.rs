@@ -22,12 +22,12 @@ impl Exchange {
         order
     }
 
-    /// Misreads new orders from here on.
+    /// Fault injection: selects which subsequent new orders are executed with twice their quantity.
     pub fn misread_orders(&mut self, misreading: Misreading) {
         self.misreading = misreading;
     }
 
-    /// Which orders this exchange misreads.
+    /// Fault injection: which new orders this exchange executes with twice their quantity.
     #[must_use]
     pub fn misreading(&self) -> Misreading {
         self.misreading

@@ -7,7 +7,8 @@ use wire::event::{MoneyTransferred, OrderView, compact};
 use wire::{EventBody, ReportSeq, SessionId, event};
 use zerocopy::IntoBytes;
 
-/// Adds an event whose body begins with this view, which is copied straight from the order's record.
+/// Emits an event about an order. The event's body must begin with an `OrderView`, so that `view` can be
+/// copied straight from the stored order into the output buffer.
 #[inline(always)]
 pub(crate) fn emit_about<B: EventBody>(
     events: &mut EventSink,
@@ -29,13 +30,14 @@ pub(crate) fn ends_with_compact(events: &EventSink, session: SessionId) -> bool 
     events.last_header().is_some_and(|last| last.kind == compact::KIND && { last.session } == session)
 }
 
-/// Begins a compact event. [`add_transfer`] must follow.
+/// Begins a compact event, which packs several transfers into one event. The caller must add the first with
+/// [`add_transfer`].
 pub(crate) fn begin_compact(events: &mut EventSink, session: SessionId, report: ReportSeq, token: u64) {
     let (to, metadata) = events.add(session, report);
     compact::begin(to, metadata, token);
 }
 
-/// Adds a transfer to the last event, which is compact.
+/// Appends a transfer to the last event, which must be a compact event (one that packs several transfers).
 #[inline]
 pub(crate) fn add_transfer(events: &mut EventSink, body: &MoneyTransferred, step: Step) {
     let length = compact::append(events.last_mut(compact::MAX_TRANSFER_LEN), body, step);

@@ -148,8 +148,8 @@ impl Exchange {
         self.auction_queue(id, 0)
     }
 
-    /// The market orders of a side that take part in the auction, by time. They are filled first, and are on
-    /// no level of the book.
+    /// The market orders on one side that take part in the auction, in time priority. They are filled before
+    /// limit orders, and do not appear at any price level of the book.
     pub fn market_orders(&self, id: InstrumentId, side: Side) -> impl Iterator<Item = OrderView> {
         self.auction_queue(id, book::auction::MarketOrders::key(side))
     }
@@ -171,8 +171,8 @@ impl Exchange {
         self.sessions.get(id)
     }
 
-    /// Whether and when the session's orders are cancelled because its client is gone; `None` as for
-    /// [`Exchange::session`].
+    /// The session's cancel-on-disconnect state: whether and when its orders will be cancelled. `None` if the
+    /// id is 0 or out of range.
     #[must_use]
     pub fn cancel_on_disconnect(&self, id: SessionId) -> Option<&CancelOnDisconnectState> {
         self.sessions.get(id).and_then(|_| self.disconnects.get(id))
@@ -204,7 +204,8 @@ impl Exchange {
         self.accounts.terms(account).map(|terms| (terms.status, terms.overdraft))
     }
 
-    /// The transit account of the cluster that an account has moved to; `None` if it has not moved.
+    /// For an account that has moved to another cluster, the transit account through which its money is
+    /// forwarded there. `None` if it has not moved.
     #[must_use]
     pub fn moved_to(&self, account: AccountId) -> Option<AccountId> {
         self.ledger.moved.get(&account).copied()
@@ -270,7 +271,7 @@ impl Exchange {
         self.accounts.currency(currency).map_or(Money(0), |currency| currency.collected)
     }
 
-    /// Number of open orders, in books and waiting.
+    /// The number of open orders, including untriggered stops and orders waiting for an auction.
     #[must_use]
     pub fn resting_orders(&self) -> usize {
         self.orders.len()
@@ -289,8 +290,9 @@ impl Exchange {
         if self.rules.forgets_old_ids() { self.orders.len() } else { self.cl_ord_ids.len() }
     }
 
-    /// The ClOrdID eviction watermark. A gateway's index must be complete up to this command for the exchange
-    /// to tell whether an unknown ClOrdID was used today. `None` if nothing has been evicted.
+    /// The ClOrdID eviction watermark: ids used by commands up to this sequence number may have been evicted
+    /// from memory. To detect duplicates of those ids, the exchange needs a gateway whose on-disk index is
+    /// complete up to this point. `None` if nothing has been evicted.
     #[must_use]
     pub fn names_forgotten(&self) -> Option<Seq> {
         let evicted = self.cl_ord_ids.evicted;

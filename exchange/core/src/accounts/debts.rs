@@ -40,7 +40,8 @@ impl Exchange {
         holding.map_or(0, |holding| holding.position - i128::from(holding.open_sells.0))
     }
 
-    /// The balances that are below zero now, and lower than before.
+    /// The debts that a bust or correction created or increased: available balances that are negative, and
+    /// lower than in `before`.
     pub(crate) fn debts_since(&self, Available(before): &Available) -> Vec<Debt> {
         let debt = |&(of, before): &(Balance, i128)| {
             let after = self.available_of(of);

@@ -100,8 +100,8 @@ pub(crate) struct Participant {
     /// Whether an operator has restricted any of the participant's accounts. This stops the participant from
     /// evading the restriction with a new account; see [`crate::accounts::opened_trading`].
     pub(crate) is_limited: bool,
-    /// For a customer, the account that was created with it. It is 0 for other participants, and before rules
-    /// version 7.
+    /// If the participant is a customer (one that an operator created at runtime), the account that was
+    /// opened along with it. It is 0 for other participants, and before rules version 7.
     pub(crate) first_account: AccountId,
 }
 
@@ -418,7 +418,8 @@ impl Accounts {
         })
     }
 
-    /// Like [`Accounts::find_holding`], and faster if it was [used recently](Accounts::set_recent).
+    /// Finds the account's holding in the instrument. Unlike [`Accounts::find_holding`], it first tries the
+    /// cache of [recently used holdings](Accounts::set_recent).
     #[inline(always)]
     pub(crate) fn find_recent_holding(
         &self,
@@ -459,8 +460,8 @@ impl Accounts {
         self.holdings_by_owner[participant.0 as usize]
     }
 
-    /// The holding count of the account's owner. While a snapshot is loading, the account may not exist yet;
-    /// its holdings then count towards participant 0.
+    /// The counter of holdings (per-instrument positions) of the participant that owns the account. While a
+    /// snapshot is loading, the account may not exist yet; its holdings then count towards participant 0.
     fn holdings_of_owner(&mut self, account: AccountId) -> &mut u32 {
         let owner = self.terms(account).map_or(0, |terms| terms.participant.0);
         &mut self.holdings_by_owner[owner as usize]
@@ -566,7 +567,7 @@ impl Accounts {
         self.opened_rights.entry(account).or_insert((RiskLimits::default(), Permission::Trade))
     }
 
-    /// The limits of a holding, if it has its own.
+    /// The risk limits that override the account-wide ones for this row's instrument, if any.
     #[inline]
     pub(crate) fn own_limits(&self, row: &HoldingRow) -> Option<&RiskLimits> {
         (row.own_limits != ACCOUNT_LIMITS).then(|| &self.own_limits[row.own_limits as usize])
@@ -720,7 +721,7 @@ impl Accounts {
         self.count_holdings();
     }
 
-    /// Whether orders need an account under these checks.
+    /// Whether orders must name an account in an instrument that is configured with these pre-trade checks.
     pub(crate) fn require_account(checks: Checks) -> bool {
         checks != Checks::None
     }

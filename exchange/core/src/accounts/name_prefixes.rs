@@ -49,9 +49,10 @@ impl Exchange {
         }
     }
 
-    /// Whether this participant is a customer that may not open the name. The name belongs to the owner of
-    /// its nearest existing ancestor account. If operators use the prefix for others, that ancestor must
-    /// exist and be more specific than the bare prefix.
+    /// Whether `participant` is a customer that may not open an account with this name. Names are
+    /// hierarchical (`a:b` is an ancestor of `a:b:c`), and the customer must own the nearest ancestor that
+    /// exists, if any. If operators have reserved the name's prefix (its first part) for other participants,
+    /// the customer must own an ancestor that is longer than that prefix.
     pub(crate) fn is_closed_name(&self, name: &str, participant: ParticipantId) -> bool {
         let Some(prefix) = prefix_of(name).filter(|_| self.first_account(participant).is_some()) else {
             return false;

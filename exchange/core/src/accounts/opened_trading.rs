@@ -16,16 +16,18 @@ use wire::market::Balances;
 use wire::{AccountId, EventBody, InstrumentId, ParticipantId};
 
 impl Exchange {
-    /// Builds a temporary `Account` for an opened account, for the order checks. Returns `None` if the
-    /// account does not exist or opened accounts cannot trade this instrument.
+    /// Builds a temporary `Account` so that the order checks can run on an opened account (one that was
+    /// opened by name in the ledger, and has no such record). Returns `None` if the account does not exist or
+    /// opened accounts cannot trade this instrument.
     #[inline(never)]
     pub(crate) fn opened_trader(&self, number: AccountId, market: &MatchingTerms) -> Option<Account> {
         let terms =
             self.accounts.opened.terms(number).filter(|_| market.is_funded() && self.rules.has_assets())?;
         let rights = self.accounts.opened_rights.get(&number).copied();
         let is_limited = self.accounts.participant(terms.participant).is_some_and(|found| found.is_limited);
-        // Accounts with balance bounds and moved accounts may not trade. Fills cannot be rejected, so they
-        // could breach the bounds, and their proceeds would not be forwarded.
+        // An account may not trade if its balance has bounds, because a fill cannot be rejected and could
+        // breach them. Nor may an account that has moved to another cluster, because the proceeds of its
+        // fills would not be forwarded there.
         let has_bounds = |currency| self.ledger.settings.bounds.contains_key(&(number, currency));
         let (defaults, fits_defaults) = self.default_limits(number, terms.participant, market.id);
         let may_trade = (terms.status, terms.overdraft) == (AccountStatus::Open, Overdraft::Refused)
@@ -39,8 +41,8 @@ impl Exchange {
         Some(account)
     }
 
-    /// Checks that an opened account has, or can get, a balance slot for each currency that its fills would
-    /// change.
+    /// Checks that an account opened by name has, or can allocate, a balance slot for each currency that its
+    /// fills would change.
     #[inline(never)]
     pub(crate) fn check_balance_places(
         &self,
@@ -61,7 +63,8 @@ impl Exchange {
     }
 
     /// Records that an operator has set an account's risk limits or permission. If they differ from the
-    /// defaults (`restricts`), marks the owner as limited.
+    /// defaults (`restricts`), also marks the owner as limited, so that it cannot evade the restriction by
+    /// trading from a new account.
     pub(crate) fn record_rights(&mut self, account: AccountId, restricts: bool) {
         if account >= FIRST_ACCOUNT {
             self.accounts.rights_of_opened(account);
@@ -97,7 +100,8 @@ impl Exchange {
         holdings.any(|id| is_in_use(self.accounts.holding(id)))
     }
 
-    /// Reports an event about an order or trade. For an opened account, attaches its current balances.
+    /// Reports an event about an order or trade. If the account was opened by name, attaches its current
+    /// balances, because readers of the event stream track them from these events.
     #[inline(always)]
     pub(crate) fn report_change<B: EventBody>(
         &mut self,

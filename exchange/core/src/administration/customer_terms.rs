@@ -1,7 +1,7 @@
 //! Customers' quotas of the shared tables, and their default risk limits. Since rules version 7.
 //!
-//! A customer is a participant that an operator created at runtime. In addition to its quota, each table's
-//! dynamic threshold applies: a customer never gets more slots than remain free.
+//! A customer is a participant that an operator created at runtime. Besides its quota, a second limit keeps
+//! it from filling a table: it gets another slot only while it holds fewer slots than remain free.
 
 use crate::exchange::{CommandContext, Exchange};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,7 +11,8 @@ use wire::event::RejectReason;
 use wire::extra::{SetCustomerLimits, SetCustomerTerms};
 use wire::{AccountId, InstrumentId, Money, ParticipantId, Qty};
 
-/// What operators have set for customers.
+/// The quotas and default risk limits that operators have set for customers (participants created at
+/// runtime).
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CustomerSettings {
     /// The terms of each customer. The entry for participant 0 holds the defaults.
@@ -41,15 +42,15 @@ impl Exchange {
         Ok(())
     }
 
-    /// The account that was created with a customer; `None` for other participants, and before rules
-    /// version 7.
+    /// The account that was opened when this participant was created as a customer. `None` if the participant
+    /// is not a customer, and always before rules version 7.
     #[inline(always)]
     pub(crate) fn first_account(&self, participant: ParticipantId) -> Option<AccountId> {
         let found = (participant.0 >= FIRST_CREATED).then(|| self.accounts.participant(participant))??;
         (found.first_account != AccountId(0)).then_some(found.first_account)
     }
 
-    /// The terms of a participant, if it is a customer.
+    /// The participant's effective quotas and defaults; `None` if it is not a customer (created at runtime).
     #[inline(always)]
     pub(crate) fn customer_terms(&self, participant: ParticipantId) -> Option<CustomerTerms> {
         self.first_account(participant).map(|_| self.terms_of(participant))
@@ -94,9 +95,10 @@ impl Exchange {
             && self.customer_terms(participant).is_none_or(|terms| holds.taken(participant) < terms.holds)
     }
 
-    /// Returns the default risk limits for an account without its own, and whether the account may trade
-    /// under them. Cumulative limits apply per account, so if any is set, only the customer's first account
-    /// may trade. Otherwise the customer could evade them by opening another account.
+    /// Returns the default risk limits for a customer's account that has no limits of its own, and whether
+    /// the account may trade under those defaults. The limits on position, daily volume and open orders are
+    /// counted per account, so a customer could evade them by opening more accounts. If any of the three is
+    /// set, only the customer's first account may trade.
     pub(crate) fn default_limits(
         &self,
         account: AccountId,

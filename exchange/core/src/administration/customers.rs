@@ -93,8 +93,9 @@ impl Exchange {
         let owner =
             self.find_opened(&name).and_then(|found| Some((found, self.accounts.terms(found)?.participant)));
         if let Some((found, owner)) = owner.filter(|_| self.rules.isolates_customers()) {
-            // Return `AlreadyDefined` only for a true retry. A sign-up service treats it as success, and
-            // would send the customer's money to this account.
+            // The name is taken. Return `AlreadyDefined` only if this command is a retry of the one that
+            // opened the account. A sign-up service treats that reason as success, and would otherwise send
+            // the customer's money to someone else's account.
             let is_repeated = if participant == ParticipantId(0) {
                 self.first_account(owner) == Some(found)
             } else {
@@ -111,7 +112,8 @@ impl Exchange {
         if self.is_deceptive_name(&string) {
             return Err(RejectReason::OutOfRange);
         }
-        // A new customer may have chosen the name of its first account itself, through a sign-up service.
+        // Participant 0 stands for a customer that is being created. It may have chosen its account's name
+        // itself, through a sign-up service, so it must not take a name reserved for the payment service.
         if participant == ParticipantId(0) && self.is_service_name(&string)
             || self.is_reserved_name(&name, participant)
             || self.is_name_of_another(name, participant, [context.attachments, Attachments::NONE])

@@ -52,7 +52,8 @@ fn attached_controls(context: &CommandContext<'_>) -> Result<Option<PriceControl
     context.attachments.get(AttachmentKind::PriceControls).map(valid).transpose()
 }
 
-/// Gives an instrument these controls, and attaches them to the last event.
+/// If `controls` is given, sets the instrument's price controls and reports them as an attachment on the last
+/// event.
 fn apply_controls(
     instrument: &mut Instrument,
     controls: Option<PriceControls>,
@@ -194,8 +195,8 @@ impl Exchange {
         announce_result(CommandKind::AssignSession, done, context);
     }
 
-    /// Resets a session's sequence numbers at the first logon of its session day, provided that the client
-    /// has reset its own.
+    /// Resets a session's FIX sequence numbers at the first logon of a new day, provided that the client has
+    /// reset its own. The day starts at the command's `since`, or with the trading day if that is 0.
     pub(crate) fn begin_numbers(&mut self, command: &BeginNumbers, context: &mut CommandContext<'_>) {
         let BeginNumbers { session, client_seq, since } = *command;
         let since = if since == Nanos(0) { self.day_began } else { since };
@@ -211,8 +212,8 @@ impl Exchange {
             return reject_command(CommandKind::ResetSession, RejectReason::OutOfRange, context);
         }
         if was_owned {
-            // The gateway logs the client out without another command, so cancel on disconnect is decided
-            // here.
+            // The reset makes the gateway disconnect the client without sending a `SessionLogout` command, so
+            // apply cancel on disconnect here.
             self.end_connection(session, LogoutReason::Gateway, context);
         }
     }

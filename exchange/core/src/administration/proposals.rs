@@ -52,8 +52,9 @@ impl Exchange {
         Ok(())
     }
 
-    /// If the command carries an approval, removes the matching proposal. Returns false if the proposal was
-    /// withdrawn first, in which case the command must be rejected.
+    /// If the command carries a second operator's approval (four-eyes rule), removes the proposal that it
+    /// approves. Returns false if the proposal was withdrawn first, in which case the command must be
+    /// rejected.
     pub(crate) fn take_approval(&mut self, context: &CommandContext<'_>) -> bool {
         let Some(Approval { id, .. }) = self.approval(context) else { return true };
         let is_withdrawn = self.proposals.get(&id).is_some_and(|found| found.is_withdrawn);

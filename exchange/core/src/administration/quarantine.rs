@@ -30,11 +30,12 @@ impl Exchange {
             return self.reject_unread(&input.command, sender, REASON, attached, events);
         }
         match input.command {
-            // The session keeps its current owner until a later logon takes it over.
+            // The skipped logon or logout has no effect: the gateway that owns the session, if any, keeps it
+            // until a later logon takes it over.
             Command::SessionLogon(asked) => self.sessions.report(events, asked.session, &rejected),
             Command::SessionLogout(asked) => self.sessions.report(events, asked.session, &rejected),
             // Emit `GatewayOpened` and `EpochStarted` even for a quarantined command, because gateways and
-            // followers depend on them.
+            // other readers of the event stream depend on them.
             Command::GatewayOpen(_) => {
                 let Owner { gateway, incarnation } = from;
                 events.announce(&GatewayOpened { gateway, reserved: [0; 2], incarnation });

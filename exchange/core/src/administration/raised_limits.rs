@@ -71,7 +71,8 @@ impl Exchange {
         exchange.cl_ord_ids.seed(self.cl_ord_ids.seed);
         exchange.cl_ord_ids.evicted = self.cl_ord_ids.evicted;
         exchange.seed_ledger(self.ledger.seed);
-        // Only engines configured with a higher limit get here, so any state that is lost makes them diverge.
+        // Only engines whose configured limit is above the one in the log recreate their exchange. Any state
+        // not carried over here would make them diverge from the other engines.
         if self.rules.lower_limits_keep_history() {
             exchange.ledger.settings = std::mem::take(&mut self.ledger.settings);
         }
@@ -124,8 +125,8 @@ impl Exchange {
         })
     }
 
-    /// The name, usage and capacity of each table that has no limit of its own. The first two capacities grow
-    /// with the `names` limit.
+    /// The name, usage and capacity of each table that has no limit of its own. The capacities for ledger
+    /// accounts and holds grow with `Limits::names`, the limit on stored ClOrdIDs.
     #[must_use]
     pub fn table_usage(&self) -> [(&'static str, u32, u32); 3] {
         let all_keys = SessionId::LAST_KEY.0 - SessionId::FIRST_KEY.0 + 1;
@@ -136,9 +137,10 @@ impl Exchange {
         ]
     }
 
-    /// How much of the `names` limit is in use. With eviction (since rules version 3), this is the largest
-    /// requirement among open orders, holds and ledger accounts. Open orders count double, because they may
-    /// fill only half the table.
+    /// How much of `Limits::names` is in use. That limit sizes the ClOrdID table, and also the ledger's
+    /// tables of holds and accounts. Since rules version 3, old ClOrdIDs are evicted, so the usage is the
+    /// smallest limit that would still fit the open orders, the holds and the ledger accounts. Open orders
+    /// count double, because they may fill only half of the ClOrdID table.
     fn used_names(&self) -> usize {
         if !self.rules.forgets_old_ids() {
             return self.cl_ord_ids.len();

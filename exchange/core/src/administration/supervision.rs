@@ -122,8 +122,9 @@ impl Exchange {
         })
     }
 
-    /// Handles the log's clock being set back to `now`: past events with a later timestamp are treated as
-    /// having happened at `now`. Orders and holds keep the expiry times that were reported to their owners.
+    /// Called when an operator sets the log's clock back to `now`. Recorded times that would then lie in the
+    /// future, such as the start of the trading day, are clamped to `now`. Orders and holds keep the expiry
+    /// times that were reported to their owners.
     pub(crate) fn reset_time(&mut self, now: wire::Nanos) {
         self.day_began = self.day_began.min(now);
         self.sessions.reset_time(now);

@@ -16,7 +16,7 @@ pub(crate) struct RunningCall {
     pub(crate) extensions: u8,
 }
 
-/// The phase that follows a call.
+/// The trading phase that follows the auction phase `call`.
 pub(crate) fn phase_after(call: Phase) -> Phase {
     if call == Phase::ClosingAuction { Phase::Closed } else { Phase::Continuous }
 }
@@ -39,8 +39,9 @@ impl Exchange {
         self.schedule_call_end(id, CallReason::VolatilityInterruption, length_ms, 0, context);
     }
 
-    /// Handles the calendar's scheduled auction time. Starts the random end if one is configured, and
-    /// otherwise ends or extends the call now.
+    /// Called when the trading calendar says that an auction call is due to end. If the instrument has a
+    /// random end configured, schedules the end after a random delay. Otherwise ends or extends the call
+    /// immediately.
     pub(crate) fn begin_call_end(
         &mut self,
         id: InstrumentId,

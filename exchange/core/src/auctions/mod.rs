@@ -109,7 +109,8 @@ impl Exchange {
         }
     }
 
-    /// One match, reported to the buyer, then to the seller.
+    /// Executes one auction trade between two resting orders, and reports it first to the buyer, then to the
+    /// seller.
     fn match_pair(
         &mut self,
         buy: Slot,

@@ -1,5 +1,5 @@
-//! Cancels the orders that end at the opening or the close. Most orders in a large book survive both, so the
-//! search for the rest must be cheap.
+//! Cancels the orders that expire when the opening auction ends or the market closes. In a large book, most
+//! orders stay open, so finding the few to cancel must be cheap.
 
 use crate::exchange::{CommandContext, Exchange};
 use crate::orders::open_orders::OrderRecord;
@@ -17,7 +17,8 @@ const QUEUE_COST: usize = 8;
 
 pub(crate) type FoundOrder = (InstrumentId, OrderId, Slot);
 
-/// The cancel reasons of the close's three passes, in order: auction-only orders, day orders, market orders.
+/// At the close, orders are cancelled in three passes: auction-only orders, then day orders, then market
+/// orders. These are the cancel reasons of the passes, in that order.
 const REASONS: [CancelReason; 3] =
     [CancelReason::AuctionRemainder, CancelReason::Expired, CancelReason::NoLiquidity];
 
@@ -93,7 +94,8 @@ impl Exchange {
         };
         for wanted in REASONS {
             left.retain(|&(.., slot)| {
-                // The closing auction may have filled and removed the order since the scan.
+                // The candidates may have been collected before the closing auction, which may have filled
+                // and removed this order.
                 let found = self
                     .orders
                     .is_occupied(slot)

@@ -9,7 +9,7 @@ use wire::event::{PhaseChanged, RejectReason};
 use wire::operators::KeepHalts;
 use wire::{CommandKind, ExtraCommandKind, InstrumentId};
 
-/// The rulebook's table of phase changes.
+/// Whether the rulebook allows an instrument to go from phase `from` to phase `to`.
 fn is_reachable(from: Phase, to: Phase) -> bool {
     use Phase::{Closed, ClosingAuction, Continuous, Halted, OpeningAuction, PreOpen};
     match from {
@@ -55,8 +55,8 @@ impl Exchange {
         let Some(instrument) = self.instruments.get(id).filter(is_listed) else { return false };
         let (from, is_ending) = (instrument.market.phase, instrument.prices.call.is_some());
         let is_scheduled = context.is_from_calendar() && self.rules.halts_outlast_the_calendar();
-        // If the closing auction is due before a running call (such as a volatility interruption) ends, that
-        // call becomes the closing auction.
+        // If the closing auction is due to start while another auction call (such as a volatility
+        // interruption) is still running, that call turns into the closing auction.
         let merges = is_ending && from != Phase::ClosingAuction && phase == Phase::ClosingAuction;
         let keeps_halts = self.rules.can_keep_halts() && context.attachments.value::<KeepHalts>().is_some();
         if (is_scheduled || keeps_halts) && from == Phase::Halted {

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use wire::attachment::UnfundedBuys;
 use wire::{AttachmentBuffer, Event, EventData, InstrumentId, Nanos, Qty};
 
-/// How often all auction calls are rechecked. This is needed because any command can change an account's
-/// funds.
+/// How often the quantity of market buys that lack funds is recomputed for all running auctions. A periodic
+/// check is needed because any command can change an account's funds.
 const PERIOD: Nanos = Nanos::from_millis(100);
 /// An auction call with more market buys than this is rechecked only once per `PERIOD`, not after each
 /// relevant command, because a check visits every one of them.
@@ -18,12 +18,13 @@ const MAX_CHECKED_AT_ONCE: u32 = 1_000;
 /// The instruments that check funds and have market buys waiting for an auction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct WatchedBuys {
-    /// The last reported unfunded quantity of each watched instrument.
+    /// For each watched instrument, the last published quantity of market buys that lack the funds to take
+    /// part in its auction.
     pub(crate) reported: BTreeMap<InstrumentId, Qty>,
     pub(crate) next_check: Nanos,
 }
 
-/// The instrument whose auction an event can change.
+/// The event's instrument, if this kind of event can change the outcome of an auction.
 fn instrument_of(event: &[u8]) -> Option<InstrumentId> {
     Some(match Event::read_verified(event).ok()?.data().ok()? {
         EventData::Accepted(body) => body.order.terms.instrument,
@@ -37,7 +38,8 @@ fn instrument_of(event: &[u8]) -> Option<InstrumentId> {
 }
 
 impl Exchange {
-    /// Starts watching an instrument if market buys that need funds are now waiting for its auction.
+    /// If market buys that need funds are waiting for this instrument's auction, starts tracking how much of
+    /// their quantity the buyers cannot pay for.
     #[cold]
     pub(crate) fn watch_market_buys(&mut self, id: InstrumentId) {
         let has_buys =
@@ -47,7 +49,8 @@ impl Exchange {
         }
     }
 
-    /// Rechecks the unfunded quantity of each watched instrument that the current command's events affect.
+    /// For each auction that the current command's events affect, recomputes the quantity of market buys that
+    /// lack funds.
     #[inline(always)]
     pub(crate) fn check_changed_calls(&mut self, context: &mut CommandContext<'_>) {
         if !self.watched_buys.reported.is_empty() {
@@ -76,7 +79,8 @@ impl Exchange {
         self.next_call_end = self.next_call_end.min(at);
     }
 
-    /// Rechecks all watched instruments if the periodic check is due.
+    /// If the periodic check is due, recomputes the quantity of market buys that lack funds in every watched
+    /// instrument.
     pub(crate) fn check_due_calls(&mut self, context: &mut CommandContext<'_>) {
         if self.watched_buys.next_check <= context.timestamp {
             let watched: Vec<_> = self.watched_buys.reported.keys().copied().collect();

@@ -128,8 +128,8 @@ impl HashIndex {
         self.former.iter().find_map(|former| former.table.find(hash, &same))
     }
 
-    /// Returns a free slot for this hash, provided that the home bucket alone proves that no entry has the
-    /// hash. `None` is inconclusive.
+    /// A quick test for a new key, which reads only the hash's home bucket. Returns a free slot there if the
+    /// bucket proves that no entry has this hash. `None` means that the caller needs a full lookup.
     #[inline(always)]
     pub(crate) fn vacancy(&self, hash: u64) -> Option<Vacancy> {
         let table = &self.table;
@@ -158,7 +158,8 @@ impl HashIndex {
         self.insert(hash, number);
     }
 
-    /// Adds a number that [`HashIndex::find`] did not find.
+    /// Inserts a record number under this hash. The caller must have checked with [`HashIndex::find`] that
+    /// its key is absent.
     #[inline(always)]
     pub(crate) fn insert(&mut self, hash: u64, number: u32) {
         self.table.insert(hash, number);

@@ -54,8 +54,9 @@ impl Exchange {
         order.echo == EchoId::NONE && !order.id().is_quote() && self.sessions.is_near(order.session)
     }
 
-    /// Executes one match and returns whether the maker is still open, or `None` if the general path is
-    /// needed. `BUYS` says whether the taker is the buyer.
+    /// Executes one match on the fast path, and returns whether the maker is still open. Returns `None` with
+    /// nothing changed if the general matching code must handle it. `BUYS` says whether the taker is the
+    /// buyer.
     #[inline(always)]
     pub(crate) fn match_fast<const BUYS: bool>(
         &mut self,

@@ -115,8 +115,9 @@ struct Reservation {
 }
 
 impl Accounts {
-    /// Computes an order's reservation. A sell of shares reserves zero in the quote currency. The amount is
-    /// selected without a branch, because the CPU cannot predict an order's side.
+    /// Computes the money that an order reserves: `funds` for a buy, and the base asset for a sell. A sell of
+    /// shares reserves no money, which is represented as zero in the quote currency. The amount is selected
+    /// without a branch, because the CPU cannot predict an order's side.
     #[inline(always)]
     fn withheld(
         &self,

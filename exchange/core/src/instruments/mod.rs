@@ -16,7 +16,8 @@ use wire::market::{Fees, MarketTerms};
 use wire::terms::{MAX_PRICE, MAX_QTY, MAX_QUANTITY_DECIMALS};
 use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Rules, Symbol};
 
-/// The ladders of each instrument: bids, offers, buy stops, sell stops, and orders for the closing auction.
+/// The sort direction of each of an instrument's five ladders (collections of price levels): bids, offers,
+/// buy stops, sell stops, and orders for the closing auction.
 pub(crate) const LADDER_DIRECTIONS: [Direction; 5] =
     [Direction::Falling, Direction::Rising, Direction::Rising, Direction::Falling, Direction::Rising];
 
@@ -27,7 +28,7 @@ pub struct Instrument {
     pub terms: InstrumentTerms,
     /// The price of the last trade; 0 before the first.
     pub last: Price,
-    /// The reference price of collars; 0 for none.
+    /// The reference price from which the price collar is measured; 0 if there is none.
     pub reference: Price,
     pub(crate) market: MatchingTerms,
     pub(crate) prices: PriceState,
@@ -58,8 +59,8 @@ pub(crate) struct MatchingTerms {
     pub(crate) phase: Phase,
     /// Whether continuous trading has a price corridor.
     pub(crate) has_corridor: bool,
-    /// Whether orders need extra checks, because the tick table has a band coarser than `tick` or there is a
-    /// minimum order value.
+    /// Whether orders need extra checks, because some price range has a tick size larger than `tick`, or
+    /// because there is a minimum order value.
     pub(crate) has_further_checks: bool,
     pub(crate) has_fee_tiers: bool,
 }
@@ -119,8 +120,8 @@ impl MatchingTerms {
         LadderId(self.ladders + 1 + side as u32)
     }
 
-    /// The ladder on which at-the-close orders wait, at key 0. During an auction call it also holds market
-    /// orders, under one key per side.
+    /// The ladder for orders that wait outside the book for an auction. At-the-close orders queue on its
+    /// level with key 0. During an auction call, market orders queue on it too, on one level per side.
     pub(crate) fn at_close(&self) -> LadderId {
         LadderId(self.ladders + 4)
     }
@@ -166,7 +167,7 @@ impl MatchingTerms {
         [self.currency, self.base].into_iter().filter(|currency| *currency != CurrencyId(0))
     }
 
-    /// Whether fills are settled in money and shares.
+    /// Whether the instrument checks funds: orders must be prefunded, and the exchange settles their fills.
     pub(crate) fn is_funded(&self) -> bool {
         self.checks == Checks::Funds
     }
@@ -236,7 +237,8 @@ pub(crate) fn are_valid(bands: &Bands) -> bool {
 pub(crate) struct Instruments {
     slots: Registry<Option<Instrument>>,
     by_symbol: HashMap<Symbol, InstrumentId, FxBuildHasher>,
-    /// The extended terms of instruments that [`InstrumentTerms`] cannot fully describe.
+    /// Additional terms, such as a tick table, fee tiers or a base asset. Only instruments that
+    /// [`InstrumentTerms`] cannot fully describe have an entry.
     pub(crate) markets: BTreeMap<InstrumentId, MarketTerms>,
 }
 

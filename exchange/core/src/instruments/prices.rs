@@ -28,11 +28,13 @@ pub(crate) struct DatedPrice {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PriceState {
     pub(crate) controls: PriceControls,
-    /// The centre of the static corridor; 0 for none yet.
+    /// The reference price at the centre of the static volatility corridor; 0 if there is none yet.
     pub(crate) static_reference: Price,
-    /// The last explicitly set reference price, or the one at the start of the day if that is later.
+    /// The reference price to fall back to if later trades are busted: the one that was last set explicitly,
+    /// or the one at the start of the day, whichever is more recent.
     pub(crate) set: DatedPrice,
-    /// The last trade that can no longer be busted.
+    /// The price of the latest trade that is too old to bust. It becomes the last price again if all later
+    /// trades are busted.
     pub(crate) settled: DatedPrice,
     pub(crate) call: Option<RunningCall>,
 }
@@ -72,8 +74,8 @@ impl Instrument {
         }
     }
 
-    /// Makes the current prices the baseline for later busts, because trades up to `trade` can no longer be
-    /// busted.
+    /// Called when trades up to `trade` can no longer be busted. Saves the current last and reference prices,
+    /// to be restored if all later trades are busted.
     pub(crate) fn settle_prices(&mut self, trade: TradeId, rules: Rules) {
         self.set_reference(self.reference, trade, rules);
         self.prices.settled = DatedPrice { price: self.last, trade };
@@ -156,9 +158,9 @@ impl Exchange {
         }
     }
 
-    /// Initialises the price history when rules version 6 is activated. Earlier versions did not record the
-    /// prices that preceded the trades that can still be busted, so fall back to the reference price in the
-    /// instrument's bands.
+    /// When rules version 6 is activated, initialises the prices that a bust restores. If an instrument has
+    /// trades that can still be busted, earlier versions did not record its prices before those trades, so
+    /// the reference price in its price bands stands in.
     pub(crate) fn begin_price_states(&mut self) {
         for instrument in self.instruments.iter_mut() {
             instrument.settle_prices(self.trades.last, self.rules);

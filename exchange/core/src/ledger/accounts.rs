@@ -59,7 +59,7 @@ impl PackedTerms {
 #[derive(Clone, Copy, Debug)]
 #[repr(align(64))]
 struct LedgerAccount {
-    /// The balance in its first currency.
+    /// The account's balance in the first currency that it used.
     cash: Cash,
     name: AccountName,
     terms: PackedTerms,
@@ -319,13 +319,14 @@ impl LedgerAccounts {
         self.names.find(hash, |_| true).unwrap_or(NO_ACCOUNT)
     }
 
-    /// Prefetches the account at a position.
+    /// Prefetches the account at index `at`.
     #[inline]
     pub(super) fn prefetch(&self, at: u32) {
         self.accounts.prefetch(at as usize);
     }
 
-    /// The account at this position and its terms, if it has this name.
+    /// Confirms a guess from `find_probable`: returns the id and terms of the account at index `at`, if it
+    /// has this name.
     #[inline(always)]
     pub(super) fn with_terms(&self, at: u32, name: &AccountName) -> Option<(AccountId, AccountTerms)> {
         self.accounts
@@ -334,7 +335,8 @@ impl LedgerAccounts {
             .map(|found| (number(at), found.terms.terms()))
     }
 
-    /// The account at this position, if it has this name.
+    /// Confirms a guess from `find_probable`: returns the id of the account at index `at`, if it has this
+    /// name.
     #[inline]
     pub(super) fn confirm(&self, at: u32, name: &AccountName) -> Option<AccountId> {
         self.accounts.get(at as usize).filter(|found| found.name == *name).map(|_| number(at))

@@ -39,13 +39,13 @@ pub(super) struct Scratch {
     /// Whether a chain of several linked operations is executing, so that changes must be logged.
     pub(super) is_in_chain: bool,
     undo: Vec<Undo>,
-    /// Credits to accounts that have moved to another cluster. They are forwarded only once the chain
-    /// succeeds.
+    /// The current linked chain's credits to accounts that have moved to another cluster. The money is
+    /// forwarded there only after the whole chain has succeeded.
     pub(super) received: Vec<Received>,
     /// The amount that each operation of the current chain has moved.
     pub(super) amounts: Vec<Money>,
-    /// A buffer for an event's attachments. `legs` holds those of a `TransferLegs` command converted to an
-    /// operation.
+    /// A buffer for assembling an event's attachments. The next field, `legs`, buffers the attachments of a
+    /// `TransferLegs` command after its conversion to a ledger operation.
     pub(super) attached: AttachmentBuffer,
     pub(super) legs: AttachmentBuffer,
 }
@@ -145,8 +145,8 @@ impl Exchange {
             first,
             number: request.number - 1,
             fields: request.fingerprint,
-            // A repair arrives on a coordinator's session, which does not belong to the hold's participant,
-            // so record no session.
+            // A request that repairs a cross-cluster transfer (`rebook`) comes from the coordinator service,
+            // whose session does not belong to the hold's participant. Record no session in that case.
             session: if request.rebook.is_some() { SessionId(0) } else { request.sender.session },
             participant: request.participant,
             id: request.id(),

@@ -16,8 +16,8 @@ use wire::{AccountId, AccountName, AttachmentKind, CurrencyId, Money, Participan
 pub(super) struct Payer {
     pub(super) account: AccountId,
     overdraft: Overdraft,
-    /// Set for a cross-cluster repair. The money has already left, so the debit ignores the account's status
-    /// and lower bound.
+    /// Set when the debit repairs a cross-cluster transfer that this cluster's books are missing. The money
+    /// has already left, so the debit ignores the account's status and lower bound.
     is_forced: bool,
     /// Set if a custodian is debiting another participant's account. A custodian cannot use the owner's
     /// credit limit.
@@ -74,8 +74,9 @@ impl Exchange {
             return Err(RefusalDetail::KeyNotPermitted.into());
         }
         if terms.overdraft == Overdraft::Allowed && self.is_transit_account(account) {
-            // Only the owner may pay into a transit account. The owner also relays credits from other
-            // clusters' clients, so exclude those too.
+            // A transit account tracks the money exchanged with another cluster, and only its owner may pay
+            // into it. The owner also books credits on behalf of other clusters' clients (marked by
+            // `Partner`), and those must not reach a transit account either.
             let is_for_client = request.operation.attachments.get(AttachmentKind::Partner).is_some();
             if terms.participant != request.participant || is_for_client {
                 return Err(RefusalDetail::TransitAccount.into());
@@ -102,7 +103,8 @@ impl Exchange {
         self.accounts.terms(account).is_some_and(|terms| terms.participant == participant)
     }
 
-    /// Whether the participant is a customer to which operators have not given the rights of a service.
+    /// Whether the participant is a customer (created at runtime) that has neither of the ledger rights meant
+    /// for services, `CUSTODY` and `COORDINATE`.
     pub(super) fn is_ordinary_customer(&self, participant: ParticipantId) -> bool {
         let has = |right| self.ledger.settings.has_right(participant, right);
         self.first_account(participant).is_some()

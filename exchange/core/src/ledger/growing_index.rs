@@ -106,8 +106,9 @@ impl GrowingIndex {
         }
     }
 
-    /// The home bucket of a hash. The table must have at least one bucket. Buckets already split in this
-    /// round use one more hash bit than the others.
+    /// The home bucket of a hash. The table must have at least one bucket. Linear hashing splits the buckets
+    /// one by one until the table has doubled, and those already split are addressed with one more hash bit
+    /// than the others.
     #[inline]
     fn home(&self, hash: u64) -> usize {
         let buckets = self.homes.len();
@@ -224,8 +225,8 @@ impl GrowingIndex {
         self.moving = moving;
     }
 
-    /// For prefetching: the record numbers that the next bucket split will rehash. Empty unless that split
-    /// happens at exactly `present` entries.
+    /// The record numbers that the next bucket split will rehash, so that the caller can prefetch those
+    /// records. Returns an empty slice unless `present` is exactly the entry count that triggers the split.
     #[inline]
     pub(crate) fn next_to_move(&self, present: usize) -> &[u32] {
         let buckets = self.homes.len();
@@ -284,7 +285,8 @@ impl GrowingIndex {
         while self.bucket(id).next() != NONE {
             (before, id) = (id, BucketId::Overflow(self.bucket(id).next()));
         }
-        // The last entry fills the gap.
+        // Move the last entry of the bucket chain into the freed slot, so that occupied slots stay
+        // contiguous.
         let bucket = self.bucket_mut(id);
         let last = bucket.len() - 1;
         let (number, tag) = (bucket.numbers[last], bucket.tags[last]);

@@ -29,7 +29,8 @@ pub(crate) struct Hold {
     pub(crate) number: u8,
     /// A hash of the request's fields.
     pub(crate) fields: u64,
-    /// The session that placed the hold; 0 for forwarded money and repairs.
+    /// The session that placed the hold. It is 0 if the engine placed the hold to forward a moved account's
+    /// money to another cluster, or if a coordinator rebooked it during a repair.
     pub(crate) session: SessionId,
     pub(crate) participant: ParticipantId,
     pub(crate) id: ClOrdId,

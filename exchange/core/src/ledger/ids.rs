@@ -133,8 +133,9 @@ impl RequestIds {
         if self.is_full()
             && let Some(UsedId { first, .. }) = self.ids.pop_front()
         {
-            // A key recalled from a gateway is older than its neighbours in the queue, and must not move the
-            // watermark back.
+            // Take the maximum, because the queue is not always in log order: a key that was evicted and then
+            // reinserted from a gateway's on-disk index is older than its neighbours. The eviction watermark
+            // must not move back.
             self.evicted = self.evicted.max(first);
             self.oldest = self.oldest.wrapping_add(1);
             if let Some(soon) = self.ids.get(PREFETCHED_IDS) {

@@ -11,8 +11,9 @@ use wire::event::RejectReason;
 use wire::{AccountId, AccountName, Chain, ParticipantId};
 
 impl Exchange {
-    /// Starts a new history id at an epoch start or a rules activation. If the cluster was restored, the log
-    /// from here on may differ from the one that other clusters saw.
+    /// Gives this cluster a new history id, taken from the log's hash chain, when an epoch starts or a rules
+    /// version is activated. The id lets other clusters notice a restore from backup, after which this log
+    /// may differ from the one that they saw.
     pub(crate) fn begin_history(&mut self, chain: Chain) {
         if self.rules.has_ledger_batches() {
             self.ledger.settings.history = HistoryId { chain: chain.0 };
@@ -23,9 +24,9 @@ impl Exchange {
         self.rules.protects_transit_accounts() && self.ledger.settings.transit.contains_key(&account)
     }
 
-    /// Whether this is a transit account name that only coordinators may open, and `participant` is not one.
-    /// While a cluster has no coordinator, anyone may open such a name, which is how the first coordinator is
-    /// set up.
+    /// Whether `participant` is barred from opening this name because it denotes a transit account (one that
+    /// represents another cluster). Only coordinators, which carry money between clusters, may open those.
+    /// While a cluster has no coordinator, anyone may, which is how the first coordinator is set up.
     pub(crate) fn is_reserved_name(&self, name: &AccountName, participant: ParticipantId) -> bool {
         let settings = &self.ledger.settings;
         let appointed = settings.rights.iter().filter(|(_, rights)| rights.has(LedgerRights::COORDINATE));
@@ -37,7 +38,8 @@ impl Exchange {
             && name.cluster().is_some()
     }
 
-    /// Finds a transit account that the sender owns, and returns it with its link state.
+    /// Finds the transit account `via`, which represents another cluster and must belong to the sender.
+    /// Returns it with its link state: which point in that cluster's history our books depend on.
     fn find_link(
         &self,
         via: &AccountName,
@@ -51,8 +53,9 @@ impl Exchange {
         Ok((account, settings.links.get(&account).copied().unwrap_or_default()))
     }
 
-    /// Checks that a cross-cluster operation is based on the linked history of the other cluster, or belongs
-    /// to the repair in progress.
+    /// Checks that a cross-cluster operation names the history id that we have on record for the other
+    /// cluster. A mismatch can mean that one cluster was restored from a backup. While the two clusters'
+    /// books are being repaired, only operations of that repair pass.
     pub(super) fn check_partner(&self, request: &Request<'_>) -> Result<(), Rejection> {
         let partner = request.operation.attachments.value::<Partner>();
         let is_repair = partner.is_some_and(|partner| partner.relies_on.is_in_repair());
@@ -61,8 +64,9 @@ impl Exchange {
         }
         let Some(Partner { via, relies_on, .. }) = partner else { return Ok(()) };
         let (_, link) = self.find_link(&via, request)?;
-        // A repair step is based on what the coordinator read from this cluster, so it must match our own
-        // history. A restore could have lost that data.
+        // An ordinary operation relies on the other cluster's history. A repair operation relies on what the
+        // coordinator read from this cluster, so it must name our own history id instead: a restore since
+        // that read could have lost the data.
         let history = if is_repair { self.ledger.settings.history } else { link.history };
         if relies_on.repair != link.repair || relies_on.history != history || history == HistoryId::default()
         {
@@ -74,8 +78,9 @@ impl Exchange {
             .ok_or(RejectReason::UnknownParticipant.into())
     }
 
-    /// Advances the link to the remote event that an operation depends on. Called once the operation has
-    /// passed [`Exchange::check_partner`] and consumed its idempotency key.
+    /// Records that this cluster's books depend on the other cluster's events up to the one that the
+    /// operation names. Called once the operation has passed [`Exchange::check_partner`] and consumed its
+    /// idempotency key.
     pub(super) fn rely_on(&mut self, &Partner { via, relies_on, .. }: &Partner) {
         let link = self.find_account(&via).and_then(|via| self.ledger.settings.links.get_mut(&via));
         if let Some(link) = link.filter(|link| !link.is_in_repair()) {
@@ -90,8 +95,9 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) -> Result<(), Rejection> {
         let (account, link) = self.find_link(&via, request)?;
-        // To start a repair, compare only the repair number. Live transfers keep advancing `link.event`, so a
-        // full compare-and-swap might never succeed.
+        // The link state is replaced by compare-and-swap. When the new state starts a repair, compare only
+        // the repair number: live transfers keep advancing `link.event`, so a full comparison might never
+        // succeed.
         let is_expected = if next.is_in_repair() { link.repair == expected.repair } else { link == expected };
         if !is_expected {
             return Err(RefusalDetail::LinkChanged.into());

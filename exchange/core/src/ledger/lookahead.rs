@@ -16,8 +16,8 @@ use wire::batch::{Action, MAX_OPERATIONS, Operation, Transfer};
 use wire::command::MAX_LEGS;
 use wire::{AccountId, AccountName, ClOrdId, Command, ParticipantId, Seq};
 
-/// The number of requests that advance a prefetch stage together. Both stages must fit between a request's
-/// announcement and its execution.
+/// Upcoming requests are prefetched in groups of this size. It is small enough for a request to pass both
+/// prefetch stages (index buckets, then accounts) within the `LOOKAHEAD` commands before it executes.
 const GROUP: u64 = LOOKAHEAD as u64 / 3;
 
 /// The prefetch state of a request that will execute soon.
@@ -38,7 +38,7 @@ impl Upcoming {
         Self { seq: 0, id_hash: 0, count: 0, hashes: [0; MAX_LEGS], accounts: [NO_ACCOUNT; MAX_LEGS] };
 }
 
-/// A ring of recently announced requests, indexed by sequence number.
+/// The prefetch state of the ledger requests that will execute soon, in a ring indexed by sequence number.
 #[derive(Clone, Debug)]
 pub(super) struct Lookahead {
     upcoming: [Upcoming; REMEMBERED],
@@ -108,7 +108,8 @@ impl Ledger {
         }
     }
 
-    /// Advances each announced request by one prefetch stage.
+    /// Advances each upcoming request by one prefetch stage: first its index buckets are prefetched, then its
+    /// accounts.
     fn prefetch_group(&mut self, accounts: &LedgerAccounts) {
         let Self { lookahead, ids, .. } = self;
         let Lookahead { upcoming, announced, indexed, found, .. } = lookahead;
@@ -187,7 +188,8 @@ impl Ledger {
         Found { id_hash: self.hash_id(participant, &transfer.id), accounts }
     }
 
-    /// Selects the request whose prefetch results the following account lookups use.
+    /// Records which request is about to execute, so that its account lookups can use the results that were
+    /// prefetched for it.
     #[inline]
     pub(super) fn begin_request(&mut self, Seq(seq): Seq) {
         self.lookahead.now = seq;

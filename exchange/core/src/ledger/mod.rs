@@ -63,7 +63,8 @@ use zerocopy::IntoBytes;
 /// limit is raised.
 pub(crate) const FIRST_ACCOUNT: AccountId = AccountId(MAX_ACCOUNTS);
 
-/// The ledger has this many account slots per unit of [`Limits::names`].
+/// The ledger has no capacity limit of its own. Its number of account slots is this factor times
+/// [`Limits::names`], the limit on stored ClOrdIDs.
 const PLACES_PER_NAME: u32 = 16;
 /// The maximum number of account slots.
 const MOST_PLACES: u32 = 1 << 27;
@@ -146,7 +147,8 @@ impl Ledger {
         self.ids.insert(hash, used, |used| self::hash_id(seed, used.participant, &used.id));
     }
 
-    /// Whether [`Ledger::find_id`] finds nothing.
+    /// Whether this idempotency key belongs to neither a recent request nor an open hold. Like
+    /// [`Ledger::find_id`], it cannot see evicted keys.
     #[inline(always)]
     fn is_unused_id(&self, hash: u64, participant: ParticipantId, id: &ClOrdId) -> bool {
         self.ids.find(hash, participant, id).is_none() && self.holds.find(hash, participant, id).is_none()
@@ -181,8 +183,8 @@ impl Ledger {
 }
 
 impl Exchange {
-    /// How much of the `names` limit the ledger needs for its open holds or its account slots, whichever is
-    /// more.
+    /// The smallest value of `Limits::names` that would fit both the ledger's open holds and its account
+    /// slots. The capacities of both derive from that limit.
     pub(crate) fn names_of_ledger(&self) -> u32 {
         self.ledger
             .holds

@@ -19,7 +19,8 @@ use wire::{
     ParticipantId, Seq, SessionId,
 };
 
-/// A credit that may need forwarding, with the request that caused it.
+/// Money that an account has received, with the request that caused it. If the account has moved to another
+/// cluster, the money must be forwarded there.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Received {
     pub(super) account: AccountId,
@@ -29,8 +30,9 @@ pub(super) struct Received {
 }
 
 impl Exchange {
-    /// Moves an account to another cluster. If it has already moved, forwards any money that has been
-    /// returned since.
+    /// Moves an account to another cluster and forwards its available balances there. Repeating the command
+    /// for a moved account forwards any money that is still here, such as a transfer that the other cluster
+    /// rejected.
     pub(crate) fn move_account(&mut self, command: &MoveAccount, context: &mut CommandContext<'_>) {
         let MoveAccount { account, via, act } = *command;
         let account = self.named_account(account, context);
@@ -47,8 +49,9 @@ impl Exchange {
         currencies.sort_unstable();
         for currency in &currencies {
             let Cash { available, .. } = self.accounts.cash(account, *currency);
-            // Use the move count as the request id. If a restore loses a move, it loses the increment too, so
-            // repeating the move yields the same id.
+            // Derive the forwarded transfer's id from the number of times this balance has been moved. If a
+            // restore from backup loses a move, it loses the increment too, so repeating the move yields the
+            // same id and the money is not credited twice.
             let moves = self.ledger.settings.moves.get(&(account, *currency)).map_or(1, |moves| moves + 1);
             let id = ClOrdId::new(moves.to_string().as_bytes()).expect("ten digits at the most");
             let origin = Origin {
@@ -135,16 +138,19 @@ impl Exchange {
             amount,
         };
         let received = Received { account, currency, origin, label };
-        // A credit from another cluster needs no copy of the original request, because that cluster can
+        // The forwarding event normally carries a copy of the request, so that a repair can rebook it if this
+        // cluster loses it. A credit that came from another cluster needs no copy, because that cluster can
         // resend it.
         let is_credit =
             request.rebook.is_none() && request.operation.attachments.get(AttachmentKind::Partner).is_some();
         self.forward(received, Some(&request.operation).filter(|_| !is_credit), context);
     }
 
-    /// Forwards a credit if its account has moved, and returns whether it did. Inside a linked chain,
-    /// forwarding is deferred until the chain succeeds. Money that cannot be forwarded stays until an
-    /// operator repeats the move. `original` is the request, if a repair could rebook it.
+    /// If the credited account has moved to another cluster, sends the money on to that cluster, and returns
+    /// whether it did. Inside a chain of linked requests, forwarding is deferred until the chain succeeds.
+    /// Money that cannot be forwarded stays in the account until an operator repeats the move. `original`, if
+    /// given, is the client's request: it is attached to the event, so that a repair can rebook it after a
+    /// restore.
     pub(super) fn forward(
         &mut self,
         received: Received,
@@ -218,8 +224,10 @@ impl Exchange {
         true
     }
 
-    /// Derives the id and amount of a forwarded transfer. Whatever a repair has already booked for this
-    /// request has reached the other cluster, and is deducted. Returns `None` if nothing is left.
+    /// Derives the id and amount of the transfer that forwards a moved account's money to its new cluster. A
+    /// client may be repeating a request that a restore lost after the money had been forwarded. Any amount
+    /// that a repair has rebooked for that request has already arrived, so it is deducted. Returns `None` if
+    /// nothing is left to forward.
     fn derived_forward_id(
         &self,
         owner: ParticipantId,
@@ -228,11 +236,13 @@ impl Exchange {
     ) -> Option<(ClOrdId, Money)> {
         let Received { origin, currency, .. } = *received;
         let mut amount = origin.amount;
-        // The loop terminates, because each skipped id has its own entry in the state.
+        // Try successive derived ids until one is unused. The loop terminates, because it skips an id only if
+        // that id is stored in one of the ledger's finite tables.
         for id in (0..=u32::MAX).map(|attempt| origin.forwarded_id(name, currency, attempt)) {
             match self.ledger.settings.rebooked.get(&(owner, id)) {
-                // Deduct nothing for a move: it forwards the current balance, which the repair has already
-                // debited.
+                // A repair has rebooked a transfer under this id. Deduct nothing if we are forwarding for a
+                // `MoveAccount` command: its amount is the current balance, from which the repair has already
+                // debited that transfer.
                 Some(_) if origin.step == ForwardStep::Move => {}
                 Some(gone) if *gone >= amount => return None,
                 Some(gone) => amount.0 -= gone.0,
@@ -251,7 +261,8 @@ impl Exchange {
     }
 }
 
-/// Attaches the client's original request, so that a repair can rebook it.
+/// Attaches the client's original request to a cross-cluster transfer's event. If a restore from backup loses
+/// the request, the coordinator can book it again from this copy.
 pub(super) fn add_original(attached: &mut AttachmentBuffer, operation: &Operation<'_>) {
     let mut own = AttachmentBuffer::default();
     for kind in REQUEST_ATTACHMENTS.into_iter().chain([AttachmentKind::Reference]) {

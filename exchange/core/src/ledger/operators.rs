@@ -64,8 +64,8 @@ impl Exchange {
             house_fees.iter().for_each(|mark| attached.add(mark));
         });
         if direction == Transfer::Deposit && self.ledger.moved.contains_key(&account) {
-            // If the deposit has no id, use the log's hash chain, which is unique to this command even across
-            // restores.
+            // The account has moved, so the deposit is forwarded under an id derived from the deposit's own.
+            // If it has none, use the log's hash chain, which is unique to this command even across restores.
             let unique =
                 || ClOrdId::new(format!("{:x}", context.chain.0).as_bytes()).expect("16 digits at the most");
             let request = id.map_or_else(unique, |id| id.id);
@@ -113,8 +113,9 @@ impl Exchange {
         context.events.change_last(|to| strings.for_each(|string| _ = to.add_string(string.as_bytes())));
     }
 
-    /// Finds the hold among those that the account's owner placed, which excludes a custodian's holds and
-    /// cross-cluster transfers. Their money may already have been paid elsewhere, so a void could duplicate it.
+    /// Finds the hold that an operator wants to void. Only an ordinary customer's hold on its own account
+    /// qualifies. Holds of custodians or the payment service, and cross-cluster transfers, do not: their
+    /// money may already have been paid out elsewhere, so releasing it here could duplicate it.
     fn find_voidable_hold(&self, command: &VoidHold, now: Nanos) -> Result<u32, RejectReason> {
         let VoidHold { account, hold, .. } = *command;
         let account = self.find_account(&account).ok_or(RejectReason::UnknownAccount)?;
@@ -130,8 +131,9 @@ impl Exchange {
         }
     }
 
-    /// Whether the hold involves a service account of the participant that placed it. This recognises the
-    /// pay-outs of a payment service that runs as a customer without ledger rights.
+    /// Whether the payment service placed this hold, for example for a pay-out. The service may run as a
+    /// customer without special rights, so it is recognised by name: the hold debits or credits a `payments-`
+    /// or `clearing-` account that belongs to the hold's participant.
     fn is_of_payment_service(&self, hold: &Hold) -> bool {
         [hold.debit, hold.credit]
             .into_iter()

@@ -191,7 +191,8 @@ impl Exchange {
         chain: &[Operation<'_>],
         now: Nanos,
     ) -> (Sender, Option<Rejection>) {
-        // An agent needs no participant of its own.
+        // Pass on any rejection from the session checks except `UnknownParticipant`. The sending session acts
+        // for the API key's participant, so it need not have one of its own.
         if let Some(reason) = rejected.filter(|reason| *reason != RejectReason::UnknownParticipant) {
             return (agent, Some(reason.into()));
         }
@@ -242,8 +243,9 @@ impl Exchange {
         Some(fault.1)
     }
 
-    /// Validates a chain's ids, links and cross-cluster partners. These checks run before the idempotency
-    /// lookup.
+    /// Checks that a chain of linked requests is well formed: its ids are usable and distinct, its operations
+    /// may be linked, and any cross-cluster operation matches the recorded state of the other cluster. These
+    /// checks run before the idempotency lookup.
     fn check_form<'a>(&self, chain: &impl Chain<'a>) -> Result<(), Fault> {
         let mut rest = chain.clone();
         let mut is_first = true;
@@ -298,8 +300,9 @@ impl Exchange {
         for request in chain.clone() {
             let rejection = match self.ledger.find_id(request.participant, &request.id()) {
                 Some(used) => Rejection::remembered(&used).ok_or(used),
-                // This key was evicted, or belongs to a rejected reversal, which does not consume its key.
-                // Derive the response from another request of the chain.
+                // The chain is a retry, but this request's idempotency key is not stored: it was evicted, or
+                // the request is a rejected reversal, which does not consume its key. Chains are atomic, so
+                // derive the response from `other`, a request of the same chain whose key is stored.
                 None => Ok(Rejection::remembered(&other).map_or(
                     Rejection { first: other.first, ..RejectReason::DuplicateClOrdId.into() },
                     Rejection::of_another,
@@ -313,8 +316,9 @@ impl Exchange {
         true
     }
 
-    /// Checks that none of the chain's idempotency keys was used and then evicted, that the chain does not
-    /// overtake an earlier one, and that the participant may act.
+    /// Admission checks for a chain of linked requests that is not a known retry. None of its idempotency
+    /// keys may have been used and then evicted. It must not overtake an earlier chain that was rejected as
+    /// retryable (`is_stopped`). And its participant must be verified and not stopped.
     fn admit_chain<'a>(
         &self,
         chain: &impl Chain<'a>,
@@ -352,8 +356,9 @@ impl Exchange {
         if evicted == Seq(0) {
             return Ok(());
         }
-        // If the session was reassigned, the gateway's index must cover the reassignment too. Otherwise the
-        // gateway searched the previous participant's keys.
+        // If the session was reassigned to another participant, the gateway's on-disk index must also be
+        // complete up to that command. Otherwise the gateway may have searched the previous participant's
+        // idempotency keys.
         let moved = self.sessions.moved.get(&session).copied();
         let complete_to = moved.map_or(evicted, |moved| moved.by.max(evicted));
         let was_just_moved =
@@ -439,8 +444,9 @@ impl Exchange {
     ) {
         for request in chain.clone() {
             let rejection = if request.number == number { rejection } else { rejection.of_another() };
-            // A final rejection consumes the idempotency key. Reversals and repairs are exempt: their keys
-            // are derived, so consuming one would block every retry.
+            // A final rejection consumes the idempotency key. Reversals and cross-cluster repairs are exempt:
+            // their keys are derived from the original request's, so the sender could not retry under another
+            // key.
             let uses_id = is_final && !request.id_is_derived();
             self.reject_operation(&request, rejection, uses_id, context);
             if uses_id {

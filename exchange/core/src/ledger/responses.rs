@@ -23,7 +23,7 @@ pub(super) struct Sender {
     pub(super) token: u64,
     /// The API key's scopes. An ordinary session has all scopes.
     pub(super) scopes: Scopes,
-    /// Whether the batch requests compact events.
+    /// Whether the batch asks for compact events, which pack the results of several transfers into one event.
     pub(super) is_compact: bool,
 }
 
@@ -131,8 +131,9 @@ impl Rejection {
         Self { detail: Some(RefusalDetail::LinkedFailed), first: self.first, ..self.reason.into() }
     }
 
-    /// Encodes the rejection for a [`UsedId`]. The amount field carries `moved_to`, so that a retry is
-    /// referred to the same cluster.
+    /// Encodes the rejection for a [`UsedId`]. If the account has moved to another cluster, the amount field
+    /// stores that cluster's transit account (`moved_to`), so that the response to a retry names the same
+    /// cluster.
     pub(super) fn to_remember(self) -> (Money, Outcome) {
         let Self { reason, detail, leg, moved_to, .. } = self;
         (Money(moved_to.0.into()), Outcome::Rejected { reason, leg, detail })
@@ -157,7 +158,7 @@ pub(super) enum Response {
     NotExecuted { uses_id: bool },
 }
 
-/// Adds the code and reference, if there are any.
+/// Attaches a transfer's client-supplied code and reference, unless both are zero.
 pub(super) fn add_label(attached: &mut AttachmentBuffer, label: Label) {
     if label != Label::default() {
         attached.add(&label);
@@ -190,8 +191,9 @@ impl Exchange {
         self.sessions.report_with(context.events, session, body, attached.get());
     }
 
-    /// Builds the `Step` that ties a response to its operation, as if the request were not part of a chain.
-    /// `receiver` is the credit account whose balance the event shows alongside the payer's.
+    /// Builds the `Step` attachment, which tells the reader of a response which batch and operation it
+    /// answers. `back`, the distance to the first event of a linked chain, is left at 0. `receiver` is the
+    /// credited account, if the event shows its balance.
     pub(super) fn step_of(
         &self,
         request: &Request<'_>,
@@ -208,8 +210,8 @@ impl Exchange {
         Step { fingerprint, token: sender.token, number, flags, back: 0 }
     }
 
-    /// Sends the response to a request, with its echoed attachments and its `Step`; see
-    /// [`Exchange::step_of`].
+    /// Sends the response event for a request. The event echoes the request's attachments, and carries a
+    /// `Step` attachment that identifies the batch and operation; see [`Exchange::step_of`].
     pub(super) fn respond<B: EventBody>(
         &mut self,
         context: &mut CommandContext<'_>,
@@ -276,8 +278,8 @@ impl Exchange {
     /// Responds to a retry of an executed request with `TransferRepeated`.
     pub(super) fn repeat(&mut self, request: &Request<'_>, used: &UsedId, context: &mut CommandContext<'_>) {
         let UsedId { id, kind, amount, first, .. } = *used;
-        // A multi-leg transfer's key that was recalled from a gateway has no stored amount, so recompute it
-        // from the legs.
+        // If a multi-leg transfer's idempotency key was evicted and then reloaded from a gateway's on-disk
+        // index, it has no stored amount. Recompute the amount from the legs of the retry.
         let received = || {
             request.operation.legs().iter().map(|leg| { leg.amount }.0.max(0)).fold(0, i128::saturating_add)
         };

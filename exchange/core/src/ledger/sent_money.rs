@@ -33,8 +33,8 @@ impl Exchange {
         let payer = self.find_payer(&remit.debit, request).map_err(of_leg(1))?;
         let (debit, (via, terms)) =
             (payer.account, self.find_receiver(&remit.via, request).map_err(of_leg(2))?);
-        // The overdraft is what marks a transit account. Only operators can grant one, so clients cannot
-        // create their own.
+        // `via` must be a transit account, which is recognised by its permission to overdraw. Only operators
+        // can grant that permission, so clients cannot create transit accounts of their own.
         if terms.overdraft != Overdraft::Allowed {
             return Err(of_leg(2)(RejectReason::AccountNotPermitted));
         }
@@ -82,7 +82,7 @@ impl Exchange {
     }
 
     /// Posts or voids a cross-cluster transfer. Account and participant status are not checked, because the
-    /// money may already have arrived.
+    /// money may already have been credited in the other cluster.
     pub(super) fn resolve_sent(
         &mut self,
         &ResolveSent { id, participant: sender, sent, action, reason, .. }: &ResolveSent,

@@ -23,14 +23,16 @@ pub(crate) struct Bounds {
     pub(crate) incoming: Money,
 }
 
-/// The sparse part of the ledger's state.
+/// Ledger state that only a few accounts, participants or sessions have, and that is therefore kept in maps.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Settings {
     pub(crate) bounds: BTreeMap<(AccountId, CurrencyId), Bounds>,
     /// The total of all open incoming holds, for each balance that has any.
     pub(crate) incoming: BTreeMap<(AccountId, CurrencyId), Money>,
-    /// For each session, the token of its latest ordered batch whose last operation was not rejected as
-    /// retryable. The next ordered batch checks this to avoid overtaking its predecessor.
+    /// Preserves the order of batches that are sent with `InOrder`. For each session, this is the token
+    /// (batch number) of the latest such batch whose last operation was not rejected as retryable. If the
+    /// next batch does not find its predecessor here, its operations that must follow the predecessor are
+    /// rejected as retryable too.
     pub(crate) passed_batches: BTreeMap<SessionId, u64>,
     /// Accounts that their owner has frozen, or made receive only.
     pub(crate) restricted_by_owner: BTreeSet<AccountId>,
@@ -38,14 +40,16 @@ pub(crate) struct Settings {
     /// The transit accounts and their owners. Derived from account names and overdraft settings.
     pub(crate) transit: BTreeMap<AccountId, ParticipantId>,
     pub(crate) history: HistoryId,
-    /// The link to each other cluster, keyed by its transit account.
+    /// For each other cluster, the point in its history that this cluster's books depend on. The key is the
+    /// transit account that represents that cluster.
     pub(crate) links: BTreeMap<AccountId, LinkState>,
-    /// How many times a `MoveAccount` command has forwarded each balance. The forwarded transfer's id derives
-    /// from this count.
+    /// How many times a `MoveAccount` command has forwarded each balance to another cluster. The forwarded
+    /// transfer's id derives from this count.
     pub(crate) moves: BTreeMap<(AccountId, CurrencyId), u32>,
-    /// Money that was forwarded to an account in another cluster, lost from this log by a restore, and booked
-    /// again by the coordinator, by owner and id. The client's request was lost too. If the client repeats it,
-    /// this table keeps the money from being forwarded twice.
+    /// The amounts of forwarded transfers that a coordinator has rebooked, keyed by owner and transfer id. A
+    /// restore from backup can lose both a client's payment to a moved account and the transfer that
+    /// forwarded it to the account's new cluster. The coordinator then books that transfer again. If the
+    /// client repeats its payment, this table keeps the money from being forwarded a second time.
     pub(crate) rebooked: BTreeMap<(ParticipantId, ClOrdId), Money>,
     /// The idempotency keys of operators' deposits and withdrawals, each with a hash of its command.
     pub(crate) movements: BTreeMap<ClOrdId, u64>,
@@ -113,7 +117,8 @@ impl Exchange {
         if gives_credit && !self.ledger.settings.has_right(request.participant, LedgerRights::CREDIT) {
             return Err(RefusalDetail::NoCreditRight.into());
         }
-        // Allocate the balance's slot, so that the slot limit also caps the number of stored bounds.
+        // Create the balance in this currency if the account has none yet. Every stored pair of bounds then
+        // uses a balance slot, so the limit on those slots also caps the memory used for bounds.
         self.check_places(&[account], currency)?;
         self.change_cash(account, currency, 0, 0);
         let key = (account, currency);

@@ -9,7 +9,7 @@ use wire::{AccountName, Attachments, ClOrdId, ParticipantId};
 /// Identifies a stored string: the hold's participant (0 for an account name), and the 20-byte key.
 pub(crate) type StringKey = (ParticipantId, ClOrdId);
 
-/// The key under which the name of an account is kept.
+/// The key under which the full string of a long account name is stored.
 pub(crate) fn of_account(name: AccountName) -> StringKey {
     (ParticipantId(0), name.to_id())
 }
@@ -17,8 +17,9 @@ pub(crate) fn of_account(name: AccountName) -> StringKey {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Strings {
     pub(crate) kept: BTreeMap<StringKey, Box<str>>,
-    /// Keys whose account or hold may no longer exist. Cleanup is deferred, because a linked chain can still
-    /// be rolled back. Empty between commands.
+    /// The keys of strings that were added or released during this command. Those whose account or hold does
+    /// not exist are dropped afterwards, not at once, because a chain of linked requests can still be rolled
+    /// back. Empty between commands.
     changed: Vec<StringKey>,
 }
 

@@ -52,8 +52,9 @@ impl Exchange {
         Ok(())
     }
 
-    /// Whether the account name lies in another participant's namespace. A hashed name whose full string is
-    /// not attached cannot be verified, so it counts as foreign.
+    /// Whether the account name lies in another participant's namespace. Only long names, which are stored as
+    /// hashes, are checked here. If the full string is not attached, the namespace cannot be verified, so the
+    /// result is true.
     pub(crate) fn is_name_of_another(
         &self,
         name: AccountName,
@@ -171,7 +172,8 @@ impl Exchange {
             expires,
             reference,
         };
-        // Compact events cannot carry extra details, so use them only for simple transfers.
+        // A compact event packs several transfers together and has no room for extra details. Use it only for
+        // an immediate, unlinked transfer from the sender's own account, with no attachments to echo.
         let is_compact = request.sender.is_compact
             && !(is_hold || custodian.is_some() || self.ledger.scratch.is_in_chain)
             && request.operation.attachments.iter().all(|(kind, _)| kind == AttachmentKind::ActsFor as u8);
@@ -327,8 +329,9 @@ impl Exchange {
             label,
         };
         self.forward(received(ForwardStep::Post, credit, posted), None, context);
-        // Forwarded transfers have no session. Do not forward their released money again, because the other
-        // cluster would just reject it again.
+        // If the payer's account has moved to another cluster, forward the released money there too. Skip
+        // this if the hold has no session, as when it was itself a forwarding transfer: the other cluster has
+        // just rejected that money, and would do so again.
         if session != SessionId(0) {
             self.forward(received(ForwardStep::Release, debit, released), None, context);
         }

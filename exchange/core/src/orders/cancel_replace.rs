@@ -80,8 +80,9 @@ impl Exchange {
             Some(invalid) => Err(invalid.reason),
             None => self.check_target(&target, &key, command.instrument, command.side, context).or_else(
                 |reason| {
-                    // A cancel may proceed even if its ClOrdID cannot be shown to be new. A duplicate is
-                    // harmless, because it finds the order already cancelled.
+                    // `IdUnchecked` means that the cancel's own ClOrdID may have been used and then evicted.
+                    // Proceed anyway: a duplicate cancel is harmless, because it finds the order already
+                    // cancelled.
                     let unchecked = reason == RejectReason::IdUnchecked;
                     if unchecked {
                         self.check_order(&target, command.instrument, command.side)
@@ -226,8 +227,9 @@ impl Exchange {
         }
     }
 
-    /// Stores the attachments to echo for a request, plus the full string of the order's current ClOrdID. The
-    /// request lacks that string if it identified the order in another way.
+    /// Stores the attachments that the response to a cancel or replace must echo. If the order's current
+    /// ClOrdID is too long for its field, its full string is added from the order's own attachments, because
+    /// the request may have identified the order by another id.
     fn request_attachments(
         &mut self,
         current: ClOrdId,
@@ -398,7 +400,8 @@ impl Exchange {
         {
             return Err(RejectReason::OrderMismatch);
         }
-        // The minimum quantity counts only when the order is new.
+        // The minimum quantity applies only when an order is first entered, so leave it out of the checks on
+        // a replace.
         terms.min_qty = Qty(0);
         if !checks::is_supported_combination(&terms) {
             return Err(RejectReason::UnsupportedOrder);

@@ -14,8 +14,8 @@ use wire::{Money, Nanos, Price, Qty};
 use OrderType::{Limit, Market, Stop, StopLimit};
 use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
 
-/// What a follower knows about an instrument. With it, the follower can run the engine's own checks on an
-/// order without sending the order.
+/// An instrument's terms, as known to a program that follows the event stream. With them, that program can
+/// run the engine's own checks on an order without sending the order.
 #[derive(Clone, Copy, Debug)]
 pub struct InstrumentChecks {
     instrument: Instrument,
@@ -27,7 +27,8 @@ impl InstrumentChecks {
     /// that converts price × quantity into the currency's smallest unit.
     #[must_use]
     pub fn new(terms: &InstrumentTerms, market: &MarketTerms, reference: Price, scale: u64) -> Self {
-        // The checks read neither the ladders, the price history nor the base asset's decimals.
+        // Placeholders are enough for the order book's id, the rules version (which sets up the price
+        // history) and the base asset's decimals, because the checks read none of them.
         let mut instrument = Instrument { reference, ..Instrument::new(terms, scale, 0, crate::RULES) };
         instrument.set_market_terms(market, 0);
         Self { instrument, market: *market }

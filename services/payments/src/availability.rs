@@ -14,8 +14,9 @@ pub struct Availability {
 }
 
 impl Default for Availability {
-    /// Starts in the outage state, so that the first response counts as a recovery. This process may itself
-    /// have been the cause of an outage.
+    /// Starts in the outage state, so that the first response after startup counts as a recovery and payments
+    /// that are backing off are retried at once. Their failures may have been caused by the previous process,
+    /// not by the remote service.
     fn default() -> Self {
         Self { unanswered: AtomicU32::new(OUTAGE), has_recovered: AtomicBool::new(false) }
     }

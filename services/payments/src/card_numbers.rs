@@ -107,7 +107,7 @@ fn hash_length(text: &[u8]) -> Option<usize> {
     (digits.len() >= SHORTEST_HASH && digits.iter().all(u8::is_ascii_hexdigit)).then_some(word.len())
 }
 
-/// The length of an IBAN at the start, which may be written in groups.
+/// If `text` starts with an IBAN, returns its length, including any spaces or hyphens between its groups.
 fn iban_length(text: &[u8]) -> Option<usize> {
     if !begins_like_iban(text) {
         return None;
@@ -138,7 +138,8 @@ fn is_iban(text: &[u8]) -> bool {
     let is_form = IBAN_LENGTHS.contains(&text.len())
         && begins_like_iban(text)
         && text.iter().all(u8::is_ascii_alphanumeric);
-    // ISO 13616: the first four characters go to the end, letters count from 10 on.
+    // The IBAN checksum (ISO 13616): move the first four characters to the end, and replace A to Z with 10 to
+    // 35. The resulting number modulo 97 must be 1.
     let value = |b: &u8| char::from(*b).to_digit(36).unwrap_or_default();
     let moved = || text[4..].iter().chain(&text[..4]).map(value);
     is_form && moved().fold(0, |rest, value| (rest * if value > 9 { 100 } else { 10 } + value) % 97) == 1
@@ -182,7 +183,7 @@ fn is_grouped_like_a_card(groups: &[Group<'_>]) -> bool {
     matches!(lengths[..], [_] | [4, 4, 4, 2..=7] | [4, 4, 4, 4, 1..=3] | [4, 6, 4 | 5] | [6, 13])
 }
 
-/// Whether a network has numbers of this prefix and length, and the check digit is right.
+/// Whether the digits have the prefix and length of a card network's numbers, and pass the Luhn check.
 fn is_card_number(groups: &[Group<'_>]) -> bool {
     let digits = || groups.iter().flat_map(|group| group.digits).map(|digit| u32::from(digit - b'0'));
     let (prefix, length) = (digits().take(4).fold(0, |prefix, digit| prefix * 10 + digit), digits().count());

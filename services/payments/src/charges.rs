@@ -6,7 +6,8 @@ use crate::time::Time;
 use serde_json::Value;
 use std::time::Duration;
 
-/// A charge reported within this time of its creation is timestamped with its arrival time.
+/// If a charge's event arrives within this time of the charge's creation, the charge is timestamped with the
+/// arrival time, which is more precise than the provider's whole seconds.
 const PROMPT: Duration = Duration::from_secs(10);
 
 /// One payment attempt by a buyer.

@@ -27,7 +27,8 @@ pub struct Configuration {
     pub metrics: Option<SocketAddr>,
     /// The address of the pages for staff.
     pub staff: Option<SocketAddr>,
-    /// When payments and wallet are compared each day, in UTC, as in `02:30`.
+    /// The time of day at which the service compares its payment records with the wallet, in UTC, such as
+    /// `02:30`.
     pub compare_at: Option<String>,
     /// When the provider's balance transactions are fetched and reconciled each day, in UTC.
     pub reconcile_at: Option<String>,
@@ -54,7 +55,7 @@ pub struct Configuration {
     pub tls: Option<TlsEntry>,
     /// The pay-out policy. If unset, pay-outs are disabled.
     pub pay_out: Option<PayOutEntry>,
-    /// What a marketplace gets of each order.
+    /// The commission that the marketplace takes from each order.
     pub commission: Option<CommissionEntry>,
     /// Limits on what accounts may receive before their owners' identities are verified.
     pub verification: Option<VerificationEntry>,
@@ -82,8 +83,8 @@ fn default_console() -> PathBuf {
     PathBuf::from("lockstep")
 }
 
-/// The default stays below Stripe's limit of 25 requests a second, which applies per endpoint, and in total
-/// for test keys.
+/// The default limit on requests per second to the provider. Stripe allows 25 per endpoint, and 25 in total
+/// for a test key, so this stays below both.
 fn default_rate() -> NonZeroU32 {
     const { NonZeroU32::new(20).unwrap() }
 }
@@ -155,7 +156,8 @@ impl Configuration {
         let folder = path.parent().unwrap_or(Path::new(""));
         settings.secrets = folder.join(&settings.secrets);
         if !crate::database::connection::is_postgres(&settings.database) {
-            // A mistyped server address would become a file name, which error messages print.
+            // Anything but a PostgreSQL URL is treated as a file name, and error messages print file names.
+            // Reject what looks like a mistyped connection string, so that its password is not printed.
             let has = |part: &str| settings.database.contains(part);
             let has_password = has("password=") || (has(":/") && has("@"));
             anyhow::ensure!(

@@ -46,7 +46,8 @@ use tokio::sync::{Notify, Semaphore};
 pub const FEES: &str = "payments-fees";
 /// The account for money that has reached the bank.
 pub const BANK: &str = "payments-bank";
-/// The account that takes one currency and gives another when the provider converts a payment.
+/// The foreign exchange account. When the provider converts a payment to another currency, this account is
+/// the counterparty in both currencies.
 pub const CONVERSIONS: &str = "payments-fx";
 /// The account for what sellers owe after disputes.
 pub const DEBTS: &str = "payments-debts";
@@ -91,9 +92,9 @@ pub struct App {
     pub wallet_availability: Arc<Availability>,
     /// The HTTP client for outgoing requests.
     pub http: HttpClient,
-    /// Builds and verifies buyers' links.
+    /// Builds and verifies the payment and return URLs that buyers are sent to.
     pub links: Links,
-    /// The progress of catching up on the provider's lists.
+    /// The progress of reading the provider's list endpoints to find activity that the database has missed.
     pub catch_up: CatchUp,
     /// The number of webhooks ignored because their `livemode` did not match the API key.
     pub events_of_other_mode: AtomicU64,

@@ -68,8 +68,8 @@ pub(crate) fn mismatches() -> impl FnMut(&mut Connection) -> Part + Send + 'stat
             Cell::amount(mismatch.in_ledger, mismatch.currency),
             Cell::amount(mismatch.in_file, mismatch.currency),
             Cell::text(&mismatch.statement),
-            // The `line` column exists to match `reconcile --output csv`. It stays empty because the database
-            // does not store it.
+            // The `line` column exists so that the layout matches `reconcile --output csv`. It is empty here,
+            // because the database does not store a mismatch's line number in the statement.
             Cell::default(),
             Cell::text(&mismatch.id),
             Cell::text(&mismatch.explanation),

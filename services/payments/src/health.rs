@@ -21,8 +21,9 @@ const TIME_LIMIT: Duration = Duration::from_secs(2);
 /// The timeout for the metrics queries, so that a scrape gets a response even while the database hangs.
 const METRICS_TIME_LIMIT: Duration = Duration::from_secs(5);
 
-/// Responds 200 if a writable transaction commits through the same queue that requests use. An incomplete
-/// catch-up is reported only in the body, because it is no reason to route requests to another instance.
+/// Responds 200 if a writable transaction commits through the same queue that requests use. If the service is
+/// still catching up on provider activity that it may have missed, the body says so. The status stays 200,
+/// because that is no reason to route requests to another instance.
 async fn health(State(app): State<Arc<App>>) -> (StatusCode, String) {
     let probe =
         app.database.run(|connection| connection.query("SELECT MAX(version) FROM schema_version", &[]));

@@ -15,12 +15,13 @@ const SECRET_BYTES: usize = 18;
 /// How long after `pay_until` a buyer may still come back from the provider's page.
 const RETURN_TIME: Duration = Duration::from_secs(3600);
 
-/// Makes and checks the links of one installation.
+/// Builds and verifies the payment and return URLs that buyers are sent to.
 #[derive(Clone, Debug)]
 pub struct Links {
     url: String,
     key: hmac::Key,
-    /// Checkouts from before this time were made by a release whose links had no secret.
+    /// When this installation began to put secrets in links. Checkouts created earlier were given links
+    /// without one.
     since: Time,
 }
 
@@ -41,8 +42,9 @@ impl Links {
     #[must_use]
     pub fn to_return(&self, checkout: &Checkout) -> [String; 2] {
         let plain = self.plain_return(&checkout.id);
-        // Older checkouts keep links without a secret, because a session request retried across an upgrade
-        // must not change.
+        // A checkout created before links had secrets keeps its return URLs without one. The request that
+        // opens its checkout session may be retried across the upgrade, and a retry must have the same
+        // parameters.
         if checkout.created_at < self.since {
             return [plain.clone(), format!("{plain}?back")];
         }

@@ -17,7 +17,8 @@ pub struct PayOutEntry {
     after: String,
     /// The callers that may request pay-outs. If unset, all may.
     callers: Option<Vec<String>>,
-    /// How much of the sales within `after` a seller can use immediately. If unset, nothing is held back.
+    /// How much a seller can use immediately of its sales in the most recent period of length `after`.
+    /// Proceeds above this limit are held back for that period. If unset, nothing is held back.
     held_above: Option<String>,
 }
 
@@ -69,7 +70,7 @@ impl Share {
     }
 }
 
-/// What a marketplace gets of each order.
+/// The commission that the marketplace takes from each order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommissionPolicy {
     /// The marketplace's wallet account.
@@ -106,7 +107,7 @@ pub struct PayOutPolicy {
 pub struct HoldBack {
     /// How much a seller can use immediately, per currency.
     pub above: Amount,
-    /// How long the rest is held back.
+    /// How long proceeds above the limit are held back.
     pub after: Duration,
 }
 
@@ -144,7 +145,8 @@ fn limit(name: &str, text: &str) -> anyhow::Result<Amount> {
 }
 
 impl Policies {
-    /// Whether the sellers pay the marketplace's part of a dispute too.
+    /// Whether the marketplace keeps its commission when a payment is disputed, so that the sellers pay that
+    /// part of the dispute too.
     #[must_use]
     pub fn keeps_commission(&self) -> bool {
         self.commission.as_ref().is_some_and(|policy| policy.is_kept_after_dispute)

@@ -66,8 +66,8 @@ impl Progress {
         }
     }
 
-    /// Makes the work due now but keeps the failure count. Used after the lookup that precedes a retry, so
-    /// that the backoff keeps growing.
+    /// Makes the work due now without resetting the failure count. Each retry of a request is preceded by a
+    /// lookup at the provider. If a successful lookup reset the count, the backoff would never grow.
     pub(crate) fn proceed(&mut self, now: Time) {
         if self.stopped.is_none() {
             self.due = Some(now);

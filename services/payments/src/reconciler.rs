@@ -19,8 +19,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// How far before the oldest statement line settled entries are still loaded. A dispute may come months after
-/// its payment.
+/// A reconciliation also loads settled ledger entries up to this long before its oldest statement line,
+/// because a line for a dispute can refer to a payment made months earlier.
 const LOOK_BACK: Duration = Duration::from_secs(200 * DAY.as_secs());
 /// The longest period fetched and reconciled in one run. Each run commits, so an interrupted fetch of several
 /// years keeps its progress.
@@ -46,7 +46,7 @@ pub enum ReconcileError {
     Interrupted,
 }
 
-/// The settings for the service's ledger.
+/// The settings for reconciling against the service's own database, with the names of its accounts.
 #[must_use]
 pub fn settings(clearing: String, grace_days: i32) -> Settings {
     Settings {
@@ -94,8 +94,8 @@ pub fn reconcile(
     let ask = &mut |connection: &mut Connection, entry: &str| {
         ask_provider(connection, entry, &settings.clearing, now)
     };
-    // The commit is optimistic. The loop repeats only if another reconciliation committed first, so one of
-    // them always makes progress.
+    // Optimistic concurrency: if another reconciliation commits while this one runs, this one's commit fails
+    // and it starts over. One of the two therefore always makes progress.
     loop {
         let mut run = Run::begin(connection, format!("{:032x}", run_id()), ask)?;
         let mut history = reconciliations::history(connection, files)?;
@@ -224,7 +224,8 @@ async fn run_if_due(app: &App, address: &str, time: Option<jiff::civil::Time>) -
     }
     let planned = time.and_then(|time| Time::parse(&format!("{}T{time}Z", now.date())));
     let Some(planned) = planned.filter(|planned| *planned <= now) else { return Ok(()) };
-    // Whole days only: see `Listing::into_statements`.
+    // Fetch only up to midnight, so that every fetched day is complete. `Listing::into_statements` explains
+    // why.
     let until = midnight_before(now);
     let fetched = app.database.run(reconciliations::fetched).await?;
     if fetched.is_some_and(|(period, at)| at >= planned && period.end >= until) {

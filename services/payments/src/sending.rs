@@ -21,8 +21,8 @@ pub struct Sending {
     pub open_requests: u32,
     /// When the latest request was sent.
     pub sent_at: Option<Time>,
-    /// Whether a lookup has just confirmed that the provider has not executed the request. Each send needs a
-    /// fresh confirmation.
+    /// Whether a lookup at the provider has just confirmed that it has not executed the request. The next
+    /// step clears this flag, so that every send is preceded by a new lookup.
     pub is_absent: bool,
 }
 
@@ -35,7 +35,7 @@ pub(crate) enum Step {
     Find,
     /// Send the request under the idempotency key with this number.
     Send(u32),
-    /// It is certain that the provider has done nothing, and will do nothing.
+    /// The request is abandoned, and it is certain that the provider has not executed it and never will.
     End,
 }
 

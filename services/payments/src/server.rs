@@ -1,4 +1,4 @@
-//! The limits of the service's HTTP servers.
+//! Binds and runs the service's HTTP servers, with their connection limits and timeouts.
 
 use anyhow::Context;
 use axum::Router;

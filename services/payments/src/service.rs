@@ -65,8 +65,8 @@ pub fn run(
         }
     })?;
     let (app, wallet) = connect(settings, secrets, database, clock)?;
-    // Create the staff pages before the runtime, so that they are dropped after it. Their database
-    // connections have runtimes of their own.
+    // Create the staff pages before the Tokio runtime, so that they are dropped after it. Their database
+    // connections own runtimes too, and Tokio panics if one runtime is dropped inside another.
     let pages = members.map(|members| {
         Pages::new(Arc::clone(&app), wallet.clone(), members, &settings.database, tls.is_some())
     });

@@ -20,7 +20,7 @@ pub enum Level {
     Rejected,
     /// There was no check yet.
     Unverified,
-    /// The name is known.
+    /// The account owner's name is known.
     Basic,
     /// The identity was checked.
     Full,
@@ -120,7 +120,7 @@ impl Limits {
         })
     }
 
-    /// Why an account cannot be paid out.
+    /// Returns the reason for rejecting a pay-out if the account is not fully verified.
     #[must_use]
     pub fn pay_out_rejection(check: Option<&Check>) -> Option<String> {
         let level = check.map_or(Level::Unverified, |check| check.level);

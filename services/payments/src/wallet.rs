@@ -115,8 +115,9 @@ pub struct NoAnswer {
 
 /// The wallet operations that the payment service uses.
 pub trait Wallet: Send + Sync + Debug {
-    /// Opens an account, if there is none with this name. Success proves that this service's participant owns
-    /// the account. Reading an account does not, because a custodian can read everyone's.
+    /// Opens an account, if there is none with this name. Success proves that the account belongs to the
+    /// exchange participant that this service acts as. Being able to read the account would not prove that,
+    /// because an API key with custodian rights can read everyone's accounts.
     fn open_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, WalletAnswer>;
 
     /// Transfers money.
@@ -140,8 +141,8 @@ pub trait Wallet: Send + Sync + Debug {
     /// Whether this service's API key can read the account, as its owner or as a custodian.
     fn has_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, Result<bool, NoAnswer>>;
 
-    /// Returns the account's number if it is not allowed an overdraft. Returns `None` if it is allowed one,
-    /// or is unknown.
+    /// Checks whether an account is barred from going below zero. If so, returns its account number, which an
+    /// operator needs to grant the overdraft. Returns `None` if the account may be overdrawn or is unknown.
     fn lacks_overdraft<'a>(&'a self, account: &'a str) -> BoxFuture<'a, Result<Option<u64>, NoAnswer>>;
 
     /// An account's available balance. `None` if the wallet does not show the account to this service.

@@ -9,7 +9,8 @@ use axum::response::{IntoResponse, Redirect, Response};
 use base64::Engine;
 use payments_values::time::Time;
 
-/// The share of lost responses that the provider stores as a 500 under their idempotency key.
+/// When fault injection loses the response to a request, this is the probability that the provider answers
+/// with a 500 instead. That 500 is stored under the idempotency key, so retries receive it too.
 const STORED_ERROR_SHARE: f64 = 0.25;
 
 /// A token bucket that holds one second of requests.

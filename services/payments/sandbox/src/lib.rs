@@ -58,7 +58,7 @@ enum Entry {
     /// Everything that one request changed at the provider. A single line makes it atomic, so a crash cannot
     /// separate a refund from its idempotency key.
     Provider(Vec<Change>),
-    /// Journals of version 0.2 have a line for each change.
+    /// A single change at the provider. Journals written by version 0.2 have one such line per change.
     #[serde(untagged)]
     Single(Change),
 }

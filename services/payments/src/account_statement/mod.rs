@@ -7,8 +7,8 @@
 //!
 //! # Invariants
 //! - The opening balance and the lines add up to the closing balance.
-//! - Every confirmed entry of the account has a line. An entry of an unknown kind is named by the first part
-//!   of its id.
+//! - Every confirmed entry of the account has a line. If the entry's kind is not one that this module knows,
+//!   the line's kind is the first segment of the entry's id.
 
 pub mod output;
 
@@ -120,7 +120,8 @@ pub fn subject_of(entry_id: &str) -> (&str, &str) {
     (kind, rest.split('/').nth(position).unwrap_or(rest))
 }
 
-/// One side of an entry, as the account sees it.
+/// A ledger entry as seen from the statement's account: the counterparty and the signed amount. An entry
+/// between two other accounts, made on this account's behalf, has two such sides.
 struct Side<'a> {
     other: &'a str,
     amount: Amount,
@@ -281,8 +282,8 @@ fn lines_of_event(account: &str, entries: &[Entry]) -> Vec<(Line, Balances)> {
                 (line, Balances::default())
             });
             change.add(Balances::of(&side));
-            // A commission entry also contributes to the gross sale line, but its reason describes only the
-            // commission line.
+            // An entry made on the seller's behalf, such as a commission, adds to two lines: the gross sale
+            // and its own line. Use its reason as the description of its own line only.
             if !(side.is_on_behalf && side.is_with_provider()) {
                 line.description.clone_from(&entry.reason);
             }

@@ -44,8 +44,9 @@ fn problem_of(answer: AccountAnswer) -> Problem {
     }
 }
 
-/// Whether a seller needs a new connected account: it has none, the provider has deleted it, or it is to be
-/// replaced.
+/// Whether a new connected account (the seller's account at the provider) must be created. That is so if the
+/// seller has none, if the provider has deleted it, or if the request asks to replace it with one in another
+/// country.
 async fn needs_account(
     app: &App,
     caller: &Caller,
@@ -168,8 +169,8 @@ async fn show_account(
         Some(token) => match ask_about_account(&api.app, AccountAction::Ask(&token)).await {
             AccountAnswer::Account(connected) => Some(ConnectedAccount::new(&connected)),
             AccountAnswer::Gone => None,
-            // If the provider is unavailable, return only the id. The rest of the response does not depend on
-            // it.
+            // If the provider is unavailable, return the connected account's id without its state. The rest
+            // of the response does not need the provider.
             _ => Some(ConnectedAccount::without_state(token)),
         },
         None => None,

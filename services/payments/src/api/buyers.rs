@@ -31,7 +31,7 @@ struct Query {
     secret: Option<String>,
     /// The buyer has used the provider's back link.
     is_back: bool,
-    /// The page has reloaded itself.
+    /// The request is an automatic reload of our status page, not the buyer's first arrival.
     is_waiting: bool,
 }
 

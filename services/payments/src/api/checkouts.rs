@@ -28,7 +28,8 @@ use serde::Deserialize;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A checkout unpaid for this long may be cancelled to free its seller's verification limit for a newer one.
+/// Unpaid checkouts count towards the limit on what a seller may receive before full verification. A checkout
+/// that has been unpaid for this long may be cancelled, so that a newer one fits under the limit.
 const ABANDONED_AFTER: Duration = Duration::from_secs(30 * 60);
 /// The maximum number of checkouts per list response.
 pub(super) const LONGEST_LIST: u32 = 100;
@@ -75,7 +76,7 @@ async fn create(State(api): State<Api>, headers: HeaderMap, body: Bytes) -> Resu
     api.answer(request, move |connection| create_checkout(connection, &app, &caller, &known, payment)).await
 }
 
-/// Sets what the marketplace gets of each order.
+/// Sets the marketplace's commission on each order.
 fn set_commissions(payment: &mut NewPayment, policy: Option<&CommissionPolicy>) -> Result<(), Problem> {
     let currency = payment.currency;
     for (order, share) in payment.orders.iter_mut().zip(&payment.shares) {

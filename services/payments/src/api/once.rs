@@ -14,8 +14,8 @@ use serde_json::Value;
 
 /// A duplicate of an in-flight request gets 429, because shops retry on that status.
 pub(super) const RULES: Rules = Rules { longest: 255, in_progress: 429 };
-/// The one endpoint whose idempotency keys are stored as they are. Other keys are prefixed with their
-/// endpoint, because a caller may use the same key for a payment and its refund.
+/// The only endpoint whose idempotency keys are stored without a prefix. Keys sent to any other endpoint are
+/// prefixed with that endpoint's path, because a caller may use the same key for a payment and its refund.
 const FIRST_ADDRESS: &str = "/v1/payments";
 
 /// The parts of a request by which a repeat is recognized.

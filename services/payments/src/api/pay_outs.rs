@@ -32,8 +32,9 @@ pub(super) fn routes() -> Router<Api> {
         .route("/v1/disputes/{id}", get(show_dispute))
 }
 
-/// Resolves a pay-out's destination, which defaults to the seller's connected account. A seller onboarded
-/// here can never be paid to another seller's connected account.
+/// Resolves a pay-out's destination, which defaults to the seller's connected account. A destination named in
+/// the request is checked, so that the money of a seller onboarded through this service never goes to another
+/// seller's connected account.
 fn destination_of(
     connection: &mut Connection,
     account: &str,

@@ -23,8 +23,8 @@ use crate::reconciliation::Class;
 use crate::time::Time;
 use crate::wallet::Transfer;
 
-/// The placeholder statement name on mismatches that come from no file: the service raises them itself, about
-/// money at the provider.
+/// The value of a mismatch's `statement` field when the mismatch does not come from a statement file. The
+/// service raises such mismatches itself, when it cannot account for money at the provider.
 pub const OWN_STATEMENT: &str = "payments";
 const MAX_NAME_CHARS: usize = 64;
 const MAX_REASON_CHARS: usize = 500;
@@ -184,15 +184,16 @@ impl Draft {
             return Self { from: Some(HELD.to_owned()), to: None, amount };
         }
         let account = match is_of_bank {
-            // What the bank received is booked already. The difference remains with the provider.
+            // The provider's pay-out and the bank's receipt differ. The amount that the bank received is
+            // already booked, so the difference is left in the provider's clearing account.
             _ if mismatch.class == Class::PayOutDiffers => Some(clearing),
             _ if mismatch.statement == OWN_STATEMENT => Some(clearing),
             Some(is_of_bank) => Some(if is_of_bank { BANK } else { clearing }),
             None => None,
         };
         let account = account.map(str::to_owned);
-        // These accounts mirror the provider's or bank's balance with a negative sign, so a surplus there is
-        // booked by debiting them.
+        // The clearing and bank accounts mirror the balances at the provider and the bank, with the sign
+        // reversed. If the provider or bank has more than the ledger says, its account is therefore debited.
         if surplus.is_negative() {
             Self { from: None, to: account, amount }
         } else {

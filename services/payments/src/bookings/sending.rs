@@ -1,5 +1,5 @@
-//! Sends the wallet those ledger entries that belong to no checkout: manual bookings, reconciliation
-//! corrections and debts.
+//! Executes, in the wallet, the ledger entries that do not belong to a checkout: manual bookings,
+//! reconciliation corrections and debts.
 
 use super::Booking;
 use crate::database::{Connection, Database, DatabaseError, bookings, statements};
@@ -21,8 +21,9 @@ pub enum Outcome {
     },
 }
 
-/// Whether the transfer uses the conversion account and another participant owns it. Unlike the service's
-/// other accounts, an upgraded installation does not check this one at startup.
+/// Whether the transfer uses the currency conversion account (`payments-fx`) although another exchange
+/// participant owns that account. The ownership of the service's other accounts is checked at startup, but
+/// this one is checked then only in a new installation.
 async fn uses_foreign_account(wallet: &dyn Wallet, transfer: &Transfer) -> Result<bool, String> {
     if transfer.from != CONVERSIONS && transfer.to != CONVERSIONS {
         return Ok(false);

@@ -166,7 +166,7 @@ const EXIT_FAILED: u8 = 2;
 /// Runs the command of these arguments.
 #[must_use]
 pub fn run(arguments: Arguments) -> ExitCode {
-    // Any of these commands may be the one that creates the database.
+    // Any command may create the database file, so make new files private to their owner before running one.
     node::args::keep_new_files_private();
     let result = match arguments.command {
         Command::Reconcile(args) => reconcile::run(&args),

@@ -22,7 +22,8 @@ const PAGE: usize = 1000;
 /// How long a transfer may be missing on one side before it is reported. The wallet executes a transfer
 /// before the database records it, and the response may be lost several times.
 const GRACE: Duration = Duration::from_secs(20 * 60);
-/// The maximum number of differences loaded per query. Any more would share a common cause.
+/// The maximum number of differences loaded per query. If there are more than this, they almost certainly
+/// have one common cause, so listing them all would not help.
 const MOST_DIFFERENCES: u32 = 1000;
 
 /// What a comparison has found.
@@ -68,7 +69,8 @@ pub(crate) fn mismatch(
     }
 }
 
-/// The wallet position at which the last comparison ended, and the sums of the postings up to it.
+/// The position in the wallet's log at which the last comparison ended, and the sums of the postings up to
+/// it.
 fn last_state(connection: &mut Connection) -> Result<(i64, Sums), DatabaseError> {
     let row = connection.query_one(
         "SELECT wallet_position, sums FROM comparison ORDER BY wallet_position DESC, compared_at DESC LIMIT 1",
@@ -84,8 +86,9 @@ fn last_state(connection: &mut Connection) -> Result<(i64, Sums), DatabaseError>
     Ok((row.get("wallet_position")?, sums.into_iter().map(amount).collect::<Result<_, _>>()?))
 }
 
-/// Compares a page of postings with the database, and marks the matching entries. It stops at the first
-/// unknown transfer that is still within the grace period, and returns that transfer's position.
+/// Compares a page of the wallet's postings with the database, marks the ledger entries that match, and
+/// returns the differences. If the database lacks a transfer that is younger than `GRACE`, it may still
+/// record it, so this stops there and also returns that transfer's log position.
 fn compare_page(
     connection: &mut Connection,
     postings: &[Posting],
@@ -245,8 +248,8 @@ pub async fn run(
         }
     }
     for missing in database.run(move |connection| missing_in_wallet(connection, now)).await.map_err(text)? {
-        // Check the transfer directly. An earlier run may have scanned its postings before the database
-        // recorded it.
+        // Before reporting the transfer as missing, look it up in the wallet by its id. An earlier comparison
+        // may have scanned past its postings before the database recorded it.
         if !is_in_both(database, wallet, &missing.reference, now).await? {
             found.push(missing);
         }

@@ -42,8 +42,8 @@ impl Posting {
             other: text("other_account").map(str::to_owned),
             amount: amount.ok_or_else(|| invalid("amount"))?,
             currency,
-            // Prefer the hold's id, which our database records. The request that posts a hold has a different
-            // id.
+            // For a posted hold, use the hold's id, because our database records the transfer under that id.
+            // The posting's `transaction_id` is then the id of the request that posted the hold.
             transaction_id: text("hold_id").or(text("transaction_id")).map(str::to_owned),
             at: Time(value.get("time").and_then(Json::as_i64).unwrap_or_default()),
         }))

@@ -32,8 +32,8 @@ use std::time::Duration;
 
 /// The interval for polling an open dispute, in case its webhook is lost.
 const POLL: Duration = Duration::from_secs(24 * 3600);
-/// The interval and maximum number of searches for a dispute's payment. The provider's report of the payment
-/// may arrive after the dispute.
+/// If a dispute names a payment that the database does not have, the search for it is repeated at this
+/// interval, up to `SEARCHES` times. The provider's report of the payment may arrive after the dispute.
 const SEARCH: Duration = Duration::from_secs(3600);
 const SEARCHES: u32 = 24;
 
@@ -75,12 +75,14 @@ impl DisputeStatus {
 /// A movement of the provider's balance for a dispute. The first one is the withdrawal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
-    /// Its amount in the currency of the balance, without fees. `None` before schema 6.
+    /// The transaction's amount, without fees, in the currency of our balance at the provider. `None` if it
+    /// was stored before version 6 of the database schema.
     pub in_balance: Option<(Amount, Currency)>,
-    /// The cumulative part of the disputed amount returned, up to and including this transaction. Negative if
-    /// more was withdrawn. If the transactions mix currencies, this is `None` until staff enter the amount.
+    /// How much of the disputed amount the provider has returned in total, up to and including this
+    /// transaction. Negative if the provider has withdrawn more money instead. If the transactions mix
+    /// currencies, this is `None` until staff enter the amount.
     pub returned: Option<Amount>,
-    /// The cumulative part of the fee returned, up to and including this transaction.
+    /// How much of the dispute fee the provider has returned in total, up to and including this transaction.
     pub returned_fee: Amount,
 }
 
@@ -101,7 +103,8 @@ pub struct Dispute {
     pub fee: Option<Amount>,
     /// The provider's transactions, the oldest first.
     pub transactions: Vec<Transaction>,
-    /// The order to which staff have assigned it.
+    /// The order to which staff have assigned the dispute, if any. That order then bears the dispute instead
+    /// of all the checkout's orders.
     pub order: Option<String>,
     /// The dispute's status at the provider.
     pub status: DisputeStatus,
@@ -111,13 +114,14 @@ pub struct Dispute {
     pub evidence_due: Option<Time>,
     /// The shares of the accounts that bear the dispute.
     pub parts: Vec<Part>,
-    /// An operator has found that the payment belongs to another program.
+    /// Whether an operator has decided that the disputed payment belongs to another program that shares our
+    /// provider account. The service then ignores the dispute.
     pub is_foreign: bool,
     /// The number of unsuccessful searches for the disputed payment.
     pub searches: u32,
     /// When to poll the provider next, or to search for the payment again.
     pub next_poll: Option<Time>,
-    /// When the provider has opened it.
+    /// When the provider opened the dispute.
     pub created_at: Time,
     /// The due time, backoff and dead-letter state.
     pub progress: Progress,
@@ -132,7 +136,9 @@ pub enum Action {
     Take(usize),
     /// Book the fee, and book any shortfall as a debt.
     Settle(usize),
-    /// Find out how much of each part its payer had already refunded, and what the wallet has already repaid.
+    /// Prepare to split money that the provider returns. For each part (one account's share of the dispute),
+    /// find out how much of it the account had also refunded to the buyer, and what the wallet has already
+    /// repaid to it.
     FindRefunded,
     /// Apply the provider's next transaction to this part, by repaying the account or adding to its debt.
     Adjust(usize),
@@ -178,15 +184,18 @@ pub enum Input {
     NotLocated,
     /// The account of the part at this index was debited by this amount.
     Taken(usize, Amount),
-    /// The debt and the fee of this part are booked.
+    /// For the part at this index, the fee has been booked, and so has the debt for anything that its account
+    /// could not pay.
     Settled(usize),
     /// The values for [`Part::refunded`] and [`Part::transferred`], each in the order of the parts.
     Refunded(Vec<Amount>, Vec<BTreeMap<u32, Amount>>),
-    /// A provider transaction (the second index) was applied to a part (the first index).
+    /// The wallet has applied one of the provider's transactions to one account's share of the dispute.
+    /// Carries the index into `parts`, then the index into `transactions`.
     Adjusted(usize, u32),
-    /// The wallet refuses a transfer of this part.
+    /// The wallet permanently rejected a transfer for the part at this index, for this reason.
     TransferRefused(usize, String),
-    /// The provider permanently rejected a request, or the wallet already has another transfer for the step.
+    /// The provider permanently rejected a request, or the wallet has already executed a transfer with the
+    /// same id but different amounts.
     Refused(String),
     /// The request got no response, or a retryable error.
     Unanswered {
@@ -281,8 +290,8 @@ impl Dispute {
             }
             return None;
         }
-        // The parts depend on the fee, which is known only after the withdrawal. Locate the payment again to
-        // compute them.
+        // Each account's share of the dispute includes the fee, which is known only once the provider has
+        // withdrawn the money. If the payment was located before that, locate it again to compute the shares.
         if self.fee.is_some() && self.parts.is_empty() && !self.amount.is_zero() {
             return Some(Action::Locate);
         }
@@ -292,7 +301,9 @@ impl Dispute {
                 PartState::Due => return Some(Action::Take(index)),
                 PartState::Taken => return Some(Action::Settle(index)),
                 _ if next.is_some_and(|next| next.returned.is_some()) => {
-                    // Refunds are read only now, because a pending one often fails after the dispute opens.
+                    // Returned money is split according to what each account had also refunded. Read the
+                    // refunds at the first return and no earlier, because a pending refund often fails after
+                    // the dispute opens.
                     let is_first_return = part.applied == 1 && part.refunded.is_none();
                     return Some(if is_first_return { Action::FindRefunded } else { Action::Adjust(index) });
                 }
@@ -346,7 +357,9 @@ impl Dispute {
             Input::Settled(index) => advance(index, PartState::Taken, PartState::Settled, None),
             Input::Refunded(amounts, transferred) => {
                 for ((part, amount), transferred) in self.parts.iter_mut().zip(amounts).zip(transferred) {
-                    // The split must not change once transfers have been derived from it.
+                    // Set these values only once, before any returned money has been applied to this part.
+                    // They determine how that money is split, and the split must not change after transfers
+                    // were based on it.
                     if part.applied <= 1 && part.refunded.is_none() {
                         (part.refunded, part.transferred) = (Some(amount), transferred);
                     }
@@ -397,8 +410,8 @@ impl Dispute {
         }
     }
 
-    /// Marks the dispute as belonging to another program, at an operator's request. Returns `false` if the
-    /// payment is one of ours.
+    /// Marks the dispute as belonging to another program that shares our provider account, at an operator's
+    /// request. Returns `false` if the payment is one of ours.
     pub fn give_up(&mut self, now: Time) -> bool {
         self.is_foreign = self.checkout.is_none();
         if self.is_foreign {

@@ -1,9 +1,11 @@
 //! Splits a dispute into parts, one per paying account, and computes each part's share of the provider's
 //! later transactions.
 //!
-//! The original parts apply every provider transaction, even after staff assign the dispute to one order. An
-//! assignment adds parts that transfer only the difference. If a database restore loses the assignment, the
-//! service therefore repeats only transfers that the wallet deduplicates, and no seller is paid twice.
+//! Staff can later assign the dispute to a single order. Such an assignment does not replace the original
+//! parts: they still make their transfers for every provider transaction. It adds new parts, which transfer
+//! only the difference between the new split and the previous one. If a database restore loses the
+//! assignment, the service therefore repeats only transfers that the wallet deduplicates, and no seller is
+//! paid twice.
 
 use super::Dispute;
 use crate::ids::uuid_of;
@@ -52,16 +54,19 @@ pub struct Part {
     /// How much of `amount` the account had already refunded, and so has paid twice. `None` until the
     /// provider's first transaction after the withdrawal is applied.
     pub refunded: Option<Amount>,
-    /// What the wallet had already transferred for this part when `refunded` was set, without fees, by the
-    /// index of the provider's transaction. Empty unless a database restore lost those transfers.
+    /// Transfers that the wallet had already made for this part, but that the database had lost in a restore.
+    /// Maps the index of the provider's transaction to the amount transferred, without fees. It is read from
+    /// the wallet when `refunded` is set, and is normally empty.
     pub transferred: BTreeMap<u32, Amount>,
     /// The part's progress.
     pub state: PartState,
     /// The amount actually debited from the account. The shortfall becomes a debt.
     pub taken: Amount,
-    /// The staff assignment that created this part, counting from 1. Zero for the original parts.
+    /// Zero for the parts of the original split. Each time staff assign the dispute to an order, new parts
+    /// are added with the next number.
     pub assignment: u32,
-    /// The number of provider transactions applied to this part. Meaningful once the part is settled.
+    /// How many of the provider's transactions for the dispute have been booked for this part, counting the
+    /// initial withdrawal. Meaningful only once the part is settled.
     pub applied: u32,
     /// The number of transfers that the wallet rejected permanently. Each consumed its transfer id, so the
     /// next id is derived from this count.
@@ -83,7 +88,8 @@ impl Part {
     }
 
     pub(super) fn paid_twice(&self) -> Amount {
-        // The value is missing only while nothing has been returned, and then it has no effect.
+        // `refunded` is `None` only until the provider returns money. Until then there is nothing to split,
+        // so zero is a safe default.
         self.refunded.unwrap_or(Amount::ZERO)
     }
 
@@ -91,7 +97,9 @@ impl Part {
         (&self.order, self.is_commission) == (&other.order, other.is_commission)
     }
 
-    /// The step name in the id of the transfer that applies the provider's next transaction to this part.
+    /// The name of the step that books the provider's next transaction for this part: `give-back` for the
+    /// first one after the withdrawal, otherwise `give-back-N`. The step's transfer id is derived from this
+    /// name.
     #[must_use]
     pub fn next_step(&self) -> String {
         if self.applied == 1 { "give-back".to_owned() } else { format!("give-back-{}", self.applied) }
@@ -113,13 +121,13 @@ impl Part {
         })
     }
 
-    /// All that the seller pays.
+    /// The account's total share: its part of the disputed amount plus its part of the fee.
     #[must_use]
     pub fn total(&self) -> Amount {
         self.amount + self.fee
     }
 
-    /// What the seller owes afterwards.
+    /// The part of the account's share that could not be debited, and so becomes a debt.
     #[must_use]
     pub fn debt(&self) -> Amount {
         self.total() - self.taken
@@ -191,25 +199,29 @@ impl Cost {
 }
 
 impl Dispute {
-    /// The parts that currently bear the dispute: the non-zero parts of the latest assignment.
+    /// The parts whose accounts currently pay for the dispute. If staff have assigned the dispute to an
+    /// order, only the parts from the latest assignment count. Parts with a zero total are left out.
     pub fn payers(&self) -> impl Iterator<Item = &Part> {
         let last = self.parts.last().map(|part| part.assignment);
         self.parts.iter().filter(move |part| Some(part.assignment) == last && !part.total().is_zero())
     }
 
-    /// The parts of the same assignment as `part`, including itself.
+    /// The parts that were created together with `part`, including itself: those of the original split, or
+    /// those added when staff assigned the dispute to an order.
     fn peers(&self, part: &Part) -> impl Iterator<Item = &Part> {
         self.parts.iter().filter(move |other| other.assignment == part.assignment)
     }
 
-    /// For each part, the amount by which it exceeds what refunds have left of its order. `left` returns that
-    /// remainder for an order id.
+    /// For each part, how much its account pays twice: once as a refund and again for the dispute. That is
+    /// its share of the amount by which the dispute's charge on the order exceeds the order's unrefunded
+    /// amount. `left` returns the unrefunded amount for an order id.
     pub(crate) fn refunded(&self, left: impl Fn(&str) -> Amount) -> Vec<Amount> {
         let of_part = |part: &Part| {
             let of_order = self.peers(part).filter(|other| other.order == part.order);
             let charged: Amount = of_order.map(|other| other.amount).sum();
             let excess = (charged - left(&part.order)).max(Amount::ZERO);
-            // Only the commission's share is rounded, so that it and the seller's add up to the excess.
+            // Split the excess between the marketplace and the seller. Round only the marketplace's share and
+            // give the seller the remainder, so that the two add up exactly.
             if part.is_commission {
                 excess.portion(part.amount, charged, self.currency)
             } else {
@@ -219,7 +231,8 @@ impl Dispute {
         self.parts.iter().map(of_part).collect()
     }
 
-    /// The index of the same payer's part in the previous assignment.
+    /// For a part that was added when staff assigned the dispute to an order: the index of the part that the
+    /// same payer had in the preceding split, if any.
     pub(super) fn former(&self, index: usize) -> Option<usize> {
         let part = &self.parts[index];
         self.parts
@@ -249,8 +262,9 @@ impl Dispute {
         change(index) - self.former(index).map(change).unwrap_or_default()
     }
 
-    /// Assigns the dispute to `order`, so that `parts` bear it from now on. Former payers that are not among
-    /// them get a zero part, which repays them.
+    /// Assigns the dispute to `order`, so that `parts` replace the current split. An account that paid under
+    /// the current split but is not in `parts` gets a new part with a zero amount, which causes it to be
+    /// repaid.
     pub fn assign(&mut self, order: &str, mut parts: Vec<Part>, now: Time) {
         let assignment = self.parts.last().map_or(0, |part| part.assignment) + 1;
         let freed = self.payers().filter(|former| !parts.iter().any(|part| part.is_same_payer(former)));

@@ -1,11 +1,13 @@
 //! Attributes an account's debt and write-offs to the disputes and refunds that caused them.
 //!
-//! Money can come back after its debt was written off: a dispute is won, or a refund fails. That money belongs
-//! to the marketplace. A write-off for any other dispute or refund must stay in force.
+//! Money can come back after its debt was written off: a dispute is won, or a refund fails. That money
+//! belongs to the marketplace, which bore the loss. It must undo only the write-off for that same dispute or
+//! refund, so each cause is tracked separately.
 
 use crate::money::Amount;
 
-/// The cause of all debts from before schema 7, which recorded only their sum.
+/// The placeholder cause for debts stored before version 7 of the database schema. Older versions recorded
+/// only an account's total debt, not the disputes and refunds behind it.
 const UNRECORDED: &str = "";
 
 /// What an account could not pay of one dispute or refund.
@@ -14,11 +16,11 @@ pub(crate) struct Shortfall {
     /// Identifies the dispute or refund.
     pub(crate) cause: String,
     pub(crate) unpaid: Amount,
-    /// What was written off and has not come back.
+    /// The amount that was written off and has not been recovered since.
     pub(crate) written_off: Amount,
 }
 
-/// Money of a dispute or refund that has come back to an account.
+/// Money that comes back to an account because a dispute was won or a refund failed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Returned<'a> {
     /// Identifies the dispute or refund.
@@ -40,7 +42,8 @@ fn take(from: &mut Amount, wanted: Amount) -> Amount {
 }
 
 impl Shortfalls {
-    /// The shortfalls of a debtor from before schema 7.
+    /// Creates the shortfalls for a debt stored before version 7 of the database schema, which recorded only
+    /// totals. The result is a single shortfall with a placeholder cause.
     pub(crate) fn unrecorded(owed: Amount, written_off: Amount) -> Self {
         Self(vec![Shortfall { cause: UNRECORDED.to_owned(), unpaid: owed.max(Amount::ZERO), written_off }])
     }
@@ -62,8 +65,9 @@ impl Shortfalls {
         for shortfall in &mut self.0 {
             paid = paid - take(&mut shortfall.unpaid, paid);
         }
-        // `recover` treats a cause without an entry as a debt from before schema 7. While any such debt is
-        // open, keep the entries of paid shortfalls, or their returns would reverse an unrelated write-off.
+        // Drop the fully paid shortfalls, unless the account still has an old debt without a recorded cause.
+        // `recover` attributes returned money to that old debt if its cause has no entry, so dropping an
+        // entry could later undo an unrelated write-off.
         let is_open = |shortfall: &Shortfall| !(shortfall.unpaid + shortfall.written_off).is_zero();
         if self.position(UNRECORDED).is_none_or(|index| !is_open(&self.0[index])) {
             self.0.retain(is_open);
@@ -78,12 +82,15 @@ impl Shortfalls {
         }
     }
 
-    /// Applies returned money to its own shortfall, and returns how much of it had been written off.
+    /// Applies money from a won dispute or failed refund to the shortfall that the same dispute or refund
+    /// caused. Returns how much of that money covers a write-off.
     pub(super) fn recover(&mut self, returned: Returned<'_>) -> Amount {
         let index = match (self.position(returned.cause), self.position(UNRECORDED)) {
             (Some(index), _) => index,
             (None, Some(index)) => {
-                // Give the cause its own entry, so that several returns together recover no more than its debt.
+                // This dispute or refund is part of an old debt without recorded causes. Move its share into
+                // an entry of its own, so that several returns together cannot recover more than the debt
+                // that it caused.
                 let written_off = take(&mut self.0[index].written_off, returned.original_debt);
                 let unpaid = take(&mut self.0[index].unpaid, returned.original_debt - written_off);
                 self.0.insert(index, Shortfall { cause: returned.cause.to_owned(), unpaid, written_off });

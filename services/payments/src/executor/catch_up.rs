@@ -1,8 +1,9 @@
 //! Catches up on provider activity that the database lacks because webhooks were lost or a backup was
 //! restored.
 //!
-//! Catch-up runs concurrently with payments, and reads each provider list independently. Only steps that
-//! could charge a buyer twice, or charge the wrong seller, wait for the lists they depend on.
+//! It reads the provider's list endpoints, such as those of checkout sessions and refunds. Each list is read
+//! independently, while payments continue. Only steps that could charge a buyer twice, or charge the wrong
+//! seller, wait for the lists they depend on.
 
 use super::{App, lists, set_up};
 use crate::database::{Connection, DatabaseError, readings};
@@ -12,8 +13,8 @@ use futures_util::future::{join_all, select_all};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How long all work waits for the provider's lists when catch-up begins. Reading them usually takes a
-/// fraction of this.
+/// When catch-up begins, the executor pauses all work for up to this long while the provider's lists of
+/// refunds, disputes and so on are read. Reading them usually takes a fraction of this time.
 const HEAD_START: Duration = Duration::from_secs(5);
 /// The initial and maximum backoff after a failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
@@ -23,14 +24,15 @@ const NOTE_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the lists are read again, in case webhooks are lost.
 const LISTING_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// The progress of catching up on the provider's lists.
+/// The progress of reading the provider's list endpoints to find activity that the database has missed.
 #[derive(Debug)]
 pub struct CatchUp(Mutex<State>);
 
 #[derive(Debug)]
 struct State {
     began: Time,
-    /// Why no list can be read yet.
+    /// The error from the setup that precedes reading the provider's lists, such as a failure to open the
+    /// service's wallet accounts.
     obstacle: Option<String>,
     /// The lists that are not read yet, each with its last failure.
     unread: Vec<(Listing, Option<String>)>,
@@ -57,9 +59,9 @@ impl CatchUp {
         self.state().unread.iter().all(|(unread, _)| *unread != listing)
     }
 
-    /// Returns `None` while all work must wait for catch-up. Otherwise returns a cutoff: unpaid checkouts
-    /// created before it must still wait, because their buyers may have paid in a session that the database
-    /// lacks.
+    /// Tells the executor which work must wait until the provider's lists have been read. `None` means all
+    /// work. Otherwise, only unpaid checkouts created before the returned time must wait, because their
+    /// buyers may have paid in a checkout session that the database lacks.
     pub(super) fn unpaid_wait_before(&self, now: Time) -> Option<Time> {
         let state = self.state();
         let is_late = now.since(state.began) > HEAD_START;
@@ -99,7 +101,7 @@ pub(super) async fn run(app: Arc<App>) {
             tokio::time::sleep(FIRST_PAUSE).await;
         }
         app.catch_up.state().obstacle = None;
-        // Refunds and disputes are matched with payments, so those come first.
+        // Read the checkout sessions first, because refunds and disputes are matched to their payments.
         let pages = attempt(&app, Listing::Pages).await;
         let others = join_all(Listing::ALL[1..].iter().map(|listing| attempt(&app, *listing))).await;
         let first = Listing::ALL.into_iter().zip([pages].into_iter().chain(others));
@@ -143,7 +145,9 @@ async fn attempt(app: &App, listing: Listing) -> Option<Time> {
     result.ok()
 }
 
-/// Keeps a list up to date. Returns only on detecting a database restore.
+/// Keeps the database up to date with one of the provider's lists. Retries the initial read until it
+/// succeeds, then rereads the list and advances its stored watermark periodically. Returns only on detecting
+/// a database restore.
 async fn follow(app: &App, listing: Listing, mut first: Option<Time>) {
     let mut pause = FIRST_PAUSE;
     let mut noted = loop {
@@ -154,7 +158,8 @@ async fn follow(app: &App, listing: Listing, mut first: Option<Time>) {
         pause = (2 * pause).min(LONGEST_PAUSE);
         first = attempt(app, listing).await;
     };
-    // Look back two intervals, because the previous process may have exited just before its next pass.
+    // The first periodic reread looks back two intervals, because the previous process may have exited just
+    // before its own next reread was due.
     let (mut since, mut due) = (app.now().before(2 * LISTING_INTERVAL), Time(0));
     loop {
         // Checkout sessions need no periodic pass, because each open one is polled individually.

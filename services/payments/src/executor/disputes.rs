@@ -123,8 +123,9 @@ async fn find_refunded(dispute: &Dispute, app: &App) -> Result<Input, NoAnswer> 
     Ok(Input::Refunded(refunded, find_transferred(dispute, app).await?))
 }
 
-/// Reads what the wallet has already transferred for each part after the withdrawal. The search continues
-/// beyond the known transactions, because a restored database may have only an old report of the dispute.
+/// For each part (one account's share of the dispute), looks up the transfers that the wallet has already
+/// made for the provider's transactions after the initial withdrawal. The search continues beyond the
+/// transactions in the database, because a restored database may lack the later ones.
 async fn find_transferred(dispute: &Dispute, app: &App) -> Result<Vec<BTreeMap<u32, Amount>>, NoAnswer> {
     let mut parts = dispute.parts.clone();
     let mut position: u32 = 1;
@@ -144,8 +145,9 @@ async fn find_transferred(dispute: &Dispute, app: &App) -> Result<Vec<BTreeMap<u
     }
 }
 
-/// What the clearing account has paid for the part's next step, if the wallet has executed that step. Advances
-/// the part's transfer id past rejected attempts.
+/// Looks up the transfer that books the provider's next transaction for `part`. If the wallet has executed
+/// it, returns the amount that the clearing account paid. Each rejected attempt found on the way increments
+/// `part.refusals`, from which the next attempt's id is derived.
 async fn find_adjustment(dispute: &str, app: &App, part: &mut Part) -> Result<Option<Amount>, NoAnswer> {
     let clearing = app.clearing();
     loop {
@@ -207,8 +209,9 @@ async fn take(dispute: &Dispute, app: &App, part: &Part) -> Result<Amount, NoAns
     take_available(app, &transfer).await
 }
 
-/// Settles a part so that the clearing account ends up with the disputed amount and the fee account with the
-/// fee. Whatever the seller could not pay is booked as a debt.
+/// Settles one account's share of a dispute, after the account has been debited. The clearing account ends up
+/// with its share of the disputed amount, and the fee account with its share of the fee. Whatever the seller
+/// could not pay is booked as a debt.
 async fn settle(dispute: &Dispute, app: &App, index: usize) -> Result<Input, NoAnswer> {
     let part = &dispute.parts[index];
     let payer = if part.is_unowned() { FEES } else { DEBTS };
@@ -235,7 +238,8 @@ async fn adjust(dispute: &Dispute, app: &App, index: usize) -> Result<Input, NoA
     if input == done {
         return Ok(done);
     }
-    // A rejection leads to a new transfer id, which would pay twice if this id has already moved money.
+    // The wallet rejected the transfer, so a retry would use a new id. Check first whether the current id has
+    // already moved money, because the retry would then pay twice.
     let known = app.wallet.find(&transfer.transaction_id).await?;
     Ok(match known.filter(|known| known.state.is_some()) {
         None => input,

@@ -78,7 +78,8 @@ pub fn receive(
 /// What became of an event.
 #[derive(Debug, PartialEq, Eq)]
 enum Handled {
-    /// The event was applied, and belongs in the history with this key.
+    /// The event was applied. Carries the key of the checkout, pay-out or dispute history in which to record
+    /// it.
     InStory(String),
     /// Nothing more is to be done.
     Done,
@@ -154,8 +155,9 @@ fn receive_refund(
     Ok(Handled::Later)
 }
 
-/// Replays the stored reports of refunds that this database did not originate, in the order in which the
-/// provider created them. Returns whether any were applied.
+/// Applies the stored webhooks about refunds that the checkout has no record of, such as those made in the
+/// provider's dashboard. They are applied in the order in which the provider created the refunds. Returns
+/// whether any were applied.
 pub(super) fn replay_refunds(
     connection: &mut Connection,
     provider: &dyn Provider,

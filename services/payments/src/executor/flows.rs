@@ -28,7 +28,8 @@ pub(crate) struct House {
 pub(crate) trait Flow: Clone + Send + Sync + 'static {
     type Action: Clone + Debug + Send + Sync + 'static;
     type Input: Clone + Send + Sync + 'static;
-    /// The prefix of this flow's history keys, as in `pay-out/ID`.
+    /// The prefix of the keys under which histories of this type are stored, such as `pay-out` in
+    /// `pay-out/ID`.
     const KIND: &'static str;
     /// SQL that leases up to `$3` rows due at time `$1` until time `$2`, and returns their ids.
     const CLAIM: &'static str;
@@ -53,14 +54,14 @@ pub(crate) trait Flow: Clone + Send + Sync + 'static {
     -> impl Future<Output = (Self::Input, Note)> + Send;
 }
 
-/// The key under which a flow's history is stored.
+/// The key under which the history of a pay-out, dispute or debtor is stored.
 #[must_use]
 pub(crate) fn story_of<F: Flow>(id: &str) -> String {
     format!("{}/{id}", F::KIND)
 }
 
-/// Loads a flow, applies `change` and stores the result. Any follow-up action is left to the executor.
-/// Returns `false` if `id` is unknown.
+/// Loads a pay-out, dispute or debtor, applies `change` and stores the result. Any follow-up action is left
+/// to the executor. Returns `false` if `id` is unknown.
 pub(crate) fn apply<F: Flow>(
     connection: &mut Connection,
     id: &str,
@@ -78,8 +79,8 @@ pub(crate) fn apply<F: Flow>(
 /// Leases due pay-outs, disputes and debts, and spawns a worker for each.
 pub(super) async fn start_due(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), DatabaseError> {
     claim::<PayOut>(app, places).await?;
-    // Disputes wait until payments and refunds have caught up. These determine who pays, and a restored
-    // database may lack some.
+    // Process disputes only after the provider's lists of checkout sessions and refunds have been read.
+    // Payments and refunds determine who pays for a dispute, and a restored database may lack some of them.
     if [Listing::Pages, Listing::Refunds].into_iter().all(|listing| app.catch_up.has_read(listing)) {
         claim::<Dispute>(app, places).await?;
     }
@@ -109,7 +110,7 @@ async fn claim<F: Flow>(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), D
     Ok(())
 }
 
-/// Drives one flow until it has no action due.
+/// Drives one pay-out, dispute or debtor until it has no action due.
 async fn work<F: Flow>(app: &App, id: &str) -> Result<(), DatabaseError> {
     let mut answered: Option<(F::Input, Note)> = None;
     loop {

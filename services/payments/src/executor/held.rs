@@ -10,7 +10,7 @@ use crate::time::Time;
 use crate::wallet::{LegsTransfer, NoAnswer, Transfer, WalletAnswer};
 use std::collections::BTreeMap;
 
-/// The account for money that sellers get later.
+/// The account that holds the part of sellers' proceeds that is held back as cover for chargebacks.
 pub const HELD: &str = "payments-held";
 
 /// Sets each order's held-back amount. Called when the buyer's payment is accepted, before any transfer.

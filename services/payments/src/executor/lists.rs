@@ -1,4 +1,5 @@
-//! Reads one of the provider's lists, and treats its objects like webhooks.
+//! Pages through one of the provider's list endpoints, and processes each object as if a webhook had reported
+//! it.
 
 use super::{App, receive, send};
 use crate::database::readings::{self, Reading};
@@ -34,7 +35,8 @@ pub(super) async fn read_missing(app: &App, listing: Listing) -> Result<Time, St
             stored.map_err(|error| error.to_string())?.ok_or("the table provider_reading lacks its row")?;
         let is_resumed = reading.position.is_some();
         let until = read(app, listing, reading, true).await?;
-        // A resumed pass misses objects created after it first began, so it needs another pass.
+        // If this pass resumed an interrupted one, it missed the objects created since that one began. Loop
+        // to read those too.
         if !is_resumed {
             return Ok(until);
         }

@@ -40,15 +40,16 @@ pub fn advance(
         checkout.handle(now, input);
     }
     if is_overtaken {
-        // Another worker has a later session request in flight. Store the report, but leave the planning and
-        // the lease to that worker.
+        // This response is for an earlier checkout session, and another worker is already opening a newer
+        // one. Store the response, but leave the planning and the lease to that worker.
         checkouts::store(connection, &before, &checkout, clearing, now)?;
         events::publish(connection, &before, &checkout, now)?;
         return Ok(None);
     }
     replay_refunds(connection, provider, &mut checkout, now)?;
     let mut action = checkout.plan(now);
-    // Planning may have just finalized the checkout, which unblocks any stored refund reports.
+    // Stored webhooks about unknown refunds can be applied only once every order has its final state.
+    // Planning may have just brought that about, so try them again.
     if action.is_none() && replay_refunds(connection, provider, &mut checkout, now)? {
         action = checkout.plan(now);
     }
@@ -189,8 +190,8 @@ async fn move_in_wallet(
         _ => (None, Amount::ZERO, Amount::ZERO),
     };
     let holds_back = app.policies.pay_out.as_ref().is_some_and(|policy| policy.hold_back.is_some());
-    // After a database restore, the wallet may already have executed this transfer with a different split, so
-    // look it up first.
+    // After a database restore, the wallet may already have executed this transfer with a different held-back
+    // amount, so look it up first.
     let known = if holds_back || !matches!(action, Action::Credit { .. }) || !held.is_zero() {
         held_before(app, &transfer.transaction_id).await
     } else {

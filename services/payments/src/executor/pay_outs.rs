@@ -225,7 +225,8 @@ async fn obstacle(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer
     found.map_err(|error| later(&error.to_string()))
 }
 
-/// The input that prevents a send because of the seller's current state, if any.
+/// Checks whether the seller's disputes, debts, verification level or connected account prevent sending the
+/// pay-out. If so, returns the state machine input that delays or rejects it.
 fn seller_obstacle(
     connection: &mut Connection,
     pay_out: &PayOut,
@@ -282,7 +283,8 @@ async fn rejection(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswe
             return Err(NoAnswer { reason, wait: None });
         }
     };
-    // If the wallet does not show the account, it will reject the hold itself.
+    // Skip the balance check if there is no waiting period, or if the wallet does not show us the account.
+    // The wallet will itself reject a hold that it cannot place.
     let Some(available) = available.filter(|_| !after.is_zero()) else { return Ok(None) };
     let payable = (available - recent).max(Amount::ZERO);
     if pay_out.amount <= payable {

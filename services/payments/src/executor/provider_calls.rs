@@ -10,7 +10,8 @@ use tokio::time::Instant;
 
 /// The maximum number of requests for one action, such as paging through a long list.
 const MOST_REQUESTS: usize = 1000;
-/// The delays before quick retries. A request gets one only if it failed within `QUICK`.
+/// The delays before the immediate retries of a failed request, which precede the normal backoff. A request
+/// is retried in this way only if it failed within `QUICK` of being sent.
 const QUICK_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
 const QUICK: Duration = Duration::from_secs(2);
 

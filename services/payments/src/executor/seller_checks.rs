@@ -37,8 +37,9 @@ impl CheckedSellers {
     }
 }
 
-/// Probes every credit of the checkout. Returns the input that rejects or delays session `number`, or `None`
-/// if the session can be opened.
+/// Checks that the wallet can credit each seller and commission account of the checkout, by placing and
+/// voiding a hold. Returns `None` if checkout session `number` can be opened, and otherwise the state machine
+/// input that rejects or delays it.
 pub(super) async fn obstacle(app: &App, checkout: &Checkout, number: u32) -> Option<(Input, Note)> {
     let sellers =
         checkout.orders.iter().map(|order| (&order.seller, order.amount - order.commission_amount()));

@@ -7,7 +7,8 @@ pub enum FailureCode {
     Expired,
     /// The shop has cancelled the checkout.
     Cancelled,
-    /// The checkout stayed unpaid, and was cancelled to free the seller's verification limit for a newer one.
+    /// The checkout stayed unpaid, and was cancelled so that a newer one fits under the limit on what its
+    /// seller may receive before full verification.
     Abandoned,
     /// The provider rejected the request for a checkout session.
     ProviderRefused,

@@ -91,7 +91,9 @@ impl Checkout {
     pub(super) fn return_held(&mut self, id: &str, amount: Amount) {
         let Some(order) = self.orders.iter_mut().find(|order| order.id == id) else { return };
         if let Some(held) = order.held.as_mut().filter(|_| !amount.is_zero()) {
-            // If the rest was released in the meantime, this amount needs a release of its own.
+            // The order's remaining held money may have been released to the seller while the refund was in
+            // progress. In that case, hold only the amount that the refund gives back, and release it with a
+            // second transfer.
             if held.is_released {
                 held.amount = Amount::ZERO;
                 held.is_released = false;

@@ -114,8 +114,8 @@ pub struct SessionReport {
     pub url: Option<String>,
     /// The provider's id of the payment.
     pub payment: Option<String>,
-    /// Whether the session carries this installation's mark. Other programs may share the provider account
-    /// and use the same checkout ids.
+    /// Whether the session's metadata has the id that identifies this installation of the service. Other
+    /// programs may share the provider account and use the same checkout ids.
     pub is_own: bool,
     /// The session's total.
     pub amount: Option<(Amount, Currency)>,
@@ -156,8 +156,8 @@ pub enum Input {
     Credited {
         /// The order.
         order: String,
-        /// Set if the wallet had already executed the transfer, as after a database restore: the amount that
-        /// the original transfer held back.
+        /// If the wallet had already executed this credit, as can happen after a database restore, the amount
+        /// that it held back from the seller at the time. Otherwise `None`.
         held_before: Option<Amount>,
     },
     /// The held amount was transferred to the seller.

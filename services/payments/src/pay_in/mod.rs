@@ -210,7 +210,8 @@ impl Checkout {
         if action.is_some() {
             self.due = Some(now);
         } else {
-            // The failed action is no longer needed. Reset the backoff so that it does not delay new work.
+            // Nothing is left to do for now, so any action that failed earlier needs no retry. Reset the
+            // backoff so that it does not delay new work.
             self.failures = 0;
         }
         action

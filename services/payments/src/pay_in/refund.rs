@@ -60,7 +60,7 @@ pub struct Refund {
     pub is_debited: bool,
     /// Whether the shop allows the refund to become a debt if the seller lacks the funds.
     pub may_owe: bool,
-    /// The seller lacked the money, which became a debt.
+    /// Whether the seller could not fund the refund, so that it was booked as the seller's debt.
     pub is_owed: bool,
     /// The number of the checkout session whose payment is refunded.
     pub session: u32,
@@ -74,8 +74,9 @@ pub struct Refund {
     pub state: RefundState,
     /// The retry and idempotency state of the request to the provider.
     pub sending: Sending,
-    /// A component of the refund's reference. Non-zero only for refunds from schema 4 or older, which resent
-    /// failed refunds.
+    /// How often the refund failed and was resent. It is part of our reference for the refund at the
+    /// provider. Non-zero only for refunds stored under version 4 or older of the database schema, when
+    /// failed refunds were resent.
     pub failed_attempts: u32,
     /// Why the refund failed. If this is set in the `Requested` state, the refund fails as soon as it is
     /// certain that the provider has not executed it.
@@ -187,8 +188,9 @@ impl Checkout {
         }
     }
 
-    /// The commission that the marketplace returns for a further refund of `amount`. It is computed from the
-    /// running total of the refunds that `counts` selects, so the final refund leaves no rounding remainder.
+    /// The commission that the marketplace gives back when another `amount` of the order is refunded.
+    /// `counts` selects the earlier refunds to take into account. The result is the commission due on the
+    /// cumulative refunded total, minus what was already given back, so rounding errors do not add up.
     pub(super) fn commission_of(&self, order: &Order, amount: Amount, counts: fn(&Refund) -> bool) -> Amount {
         let earlier = || self.refunds_of(&order.id).filter(|refund| counts(refund));
         let returned: Amount = earlier().filter_map(|refund| refund.amount).sum();
@@ -220,8 +222,8 @@ impl Checkout {
         now: Time,
     ) {
         if self.refunds.iter().any(|refund| refund.name == name) {
-            // The shop has already used this name. Its ids cannot contain a slash, so the new name cannot
-            // collide.
+            // The shop has already used this name as a refund id. A shop's ids cannot contain a slash, so
+            // this suffix makes the name unique.
             name += "/own";
         }
         self.add_refund(name, session, amount, reason, now);

@@ -30,8 +30,9 @@ impl Checkout {
         self.refunds.iter().any(|refund| is_reported(refund, &self.id, report))
     }
 
-    /// Whether refunds that originated at the provider can be allocated yet, which requires knowing who
-    /// received the checkout's money. Until then, the caller must keep their reports for later.
+    /// Whether the checkout is ready to record refunds that it did not request, such as those made in the
+    /// provider's dashboard. Charging them to sellers requires knowing who received the buyer's money. Until
+    /// then, the caller must store the provider's reports of such refunds and apply them later.
     #[must_use]
     pub fn takes_new_refunds(&self) -> bool {
         self.is_decided() && !self.sessions.iter().any(|session| self.is_unsorted(session))
@@ -56,7 +57,8 @@ impl Checkout {
         }
     }
 
-    /// Adds a refund that only the provider knows.
+    /// Records a refund that the provider reports but the checkout lacks, because it was made in the
+    /// provider's dashboard or lost in a database restore.
     fn adopt_refund(&mut self, report: &RefundReport) {
         let session = self.sessions.iter().find(|session| session.payment.as_ref() == Some(&report.payment));
         let (Some(session), Some(amount)) = (session.map(|session| session.number), report.amount) else {

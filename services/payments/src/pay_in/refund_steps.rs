@@ -56,8 +56,9 @@ impl Checkout {
             return Some(Action::FindRefund { number, payment, reference, token: refund.token.clone() });
         }
         if is_overtaken {
-            // Another refund has already returned this money. Sending this one would take it out of the
-            // sellers' share of the payment.
+            // This refund is for money that no seller received, but another refund has already returned that
+            // money to the buyer. Sending this one too would take it out of the sellers' share of the
+            // payment.
             refund.failure.get_or_insert_with(|| "the money was refunded at the provider".to_owned());
         }
         match refund.sending.next(now, refund.failure.is_some()) {
@@ -107,8 +108,9 @@ impl Checkout {
 
     pub(super) fn handle_debit_rejection(&mut self, number: u32, reason: &str) {
         let Some(refund) = self.refund_mut(number).filter(|refund| !refund.is_debited) else { return };
-        // Book a debt if the shop allows it, or if the provider has already executed the refund. A token
-        // before the debit means that the refund originated at the provider.
+        // The seller could not be debited. Book a debt if the shop allows it, or if the provider has already
+        // executed the refund. We send a refund only after the debit, so one that already has the provider's
+        // id (`token`) originated at the provider.
         if refund.may_owe || refund.token.is_some() {
             (refund.is_debited, refund.is_owed) = (true, true);
             return;

@@ -123,8 +123,8 @@ impl Checkout {
                     return Some(Action::ExpireSession { number, token });
                 }
                 (SessionState::Requested, _) => {
-                    // The open request ended without returning a session. Abandon it, and open a new one if
-                    // still needed.
+                    // The request to open this session ended without a usable response. Treat the session as
+                    // expired, and open a new one if it is still needed.
                     session.state = SessionState::Expired;
                     self.wants_page |= is_current;
                 }
@@ -135,7 +135,8 @@ impl Checkout {
             }
         }
         let last = self.sessions.last().map(|session| session.state);
-        // `Paid` also counts as having no usable session: if the checkout is still payable, that payment was
+        // Whether the buyer has no session in which to pay. That includes a last session in the state `Paid`:
+        // if the checkout still awaits payment, that session's payment was not accepted and is being
         // refunded.
         let has_no_page = last.is_none_or(|state| state > SessionState::Processing);
         if is_payable && has_no_page && !self.has_payment() {
@@ -162,9 +163,10 @@ impl Checkout {
         Action::OpenSession { number, key: format!("{}/{number}", self.id), expires_at }
     }
 
-    /// Whether `report` responds to an earlier open request while a later one is in flight, as can happen
-    /// after an operator's resend. If each response abandoned the other's session and opened a new one, the
-    /// buyer would never get a session.
+    /// Whether `report` answers an earlier request to open a session, while a request for a newer session is
+    /// still in flight. Two workers can overlap like this after an operator resends the checkout. The worker
+    /// with the earlier response must then stop. Otherwise each worker would keep abandoning the other's
+    /// session and opening a new one, and the buyer would never get a page.
     #[must_use]
     pub fn is_overtaken(&self, report: &SessionReport) -> bool {
         let is_answered =

@@ -50,9 +50,10 @@ impl Checkout {
         self.unowned(session, Refund::is_accepted)
     }
 
-    /// The shares that bear a withdrawal of `amount` by the provider. They are normally net of refunds. If
-    /// that leaves less than `amount`, the withdrawal includes refunded money, so pending refunds are
-    /// ignored. What is still missing falls on the refunded orders, in proportion to their refunds.
+    /// The weights by which the orders share a dispute or provider-side refund of `amount`. Normally, an
+    /// order's weight is its amount minus its pending and completed refunds. If those weights add up to less
+    /// than `amount`, only completed refunds are subtracted. If the sum is still too small, the gap is added
+    /// to the refunded orders, in proportion to their refunds.
     fn shares_for(&self, session: u32, amount: Amount) -> Vec<(Option<&Order>, Amount)> {
         let counts: [fn(&Refund) -> bool; 2] =
             [Refund::is_accepted, |refund| refund.state == RefundState::Done];
@@ -87,7 +88,8 @@ impl Checkout {
     /// seller received.
     #[must_use]
     pub fn dispute_shares(&self, payment: &str, amount: Amount, now: Time) -> Vec<(Option<Order>, Amount)> {
-        // The dispute may arrive before the executor has accepted the payment, so run that step on a copy.
+        // The dispute may arrive before the executor has decided whether to credit this payment to the
+        // sellers or refund it. Make that decision on a copy of the checkout, to get the right shares.
         let mut sorted = self.clone();
         sorted.sort_payments(now);
         let session = sorted.sessions.iter().find(|session| session.payment.as_deref() == Some(payment));
@@ -95,7 +97,8 @@ impl Checkout {
         shares.into_iter().map(|(order, left)| (order.cloned(), left)).collect()
     }
 
-    /// The total of failed refunds whose money could not be returned to a seller.
+    /// The total of failed refunds whose money has no account to go back to, either because no seller had
+    /// received it or because the wallet rejected the repayment to the seller.
     #[must_use]
     pub fn unclaimed(&self) -> Amount {
         let has_failed = |number: &u32| {

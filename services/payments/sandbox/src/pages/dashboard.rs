@@ -27,7 +27,8 @@ pub(super) fn router() -> Router<Sandbox> {
         .route("/settlement.csv", get(report))
 }
 
-/// A form with text fields, each given by name and initial value, and buttons that set `result`.
+/// Renders an HTML form. `fields` holds the name and initial value of each text field. `buttons` holds the
+/// value and label of each submit button; the pressed button's value is posted as the parameter `result`.
 fn form(action: &str, label: &str, fields: &[(&str, &str)], buttons: &[(&str, &str)]) -> String {
     let mut html = format!("<form method=post action=\"{action}\">{} ", escape(label));
     for (name, value) in fields {

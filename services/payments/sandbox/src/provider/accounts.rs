@@ -17,7 +17,8 @@ pub(crate) struct Account {
     form: Params,
     created: i64,
     has_submitted_details: bool,
-    /// Whether it can receive transfers. The provider can restrict an account again after onboarding.
+    /// Whether the seller's account can receive transfers. The provider can restrict an account again after
+    /// onboarding.
     pub(crate) is_active: bool,
     #[serde(default)]
     pub(super) is_deleted: bool,
@@ -142,8 +143,8 @@ impl Provider {
         Ok(Onboarding::Form { account })
     }
 
-    /// Completes onboarding, and returns where the seller goes next. A form that was opened in time does not
-    /// expire.
+    /// Completes a seller's onboarding, and returns the URL to redirect the seller to. If the seller opened
+    /// the link before it expired, the form can still be submitted after the expiry.
     pub(crate) fn submit_link(&mut self, id: &str) -> ApiResult<String> {
         let link = self.link(id)?;
         if link.is_submitted || (!link.is_opened && link.expires_at <= self.seconds()) {

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The largest adjustment, in the smallest unit. It keeps sums far from overflow.
+/// The largest amount, in minor units, that one manual adjustment may add to or take from the balance. The
+/// limit keeps totals far from overflow.
 const MAX_ADJUSTMENT: u64 = 999_999_999_999;
 const REPORT_COLUMNS: [&str; 12] = [
     "balance_transaction_id",
@@ -47,7 +48,8 @@ pub(super) enum Category {
 }
 
 impl Category {
-    /// Stripe's older and coarser `type`.
+    /// The value of a balance transaction's `type` field, an older and coarser classification than Stripe's
+    /// `reporting_category`.
     fn kind(self) -> &'static str {
         match self {
             Self::Charge => "charge",
@@ -73,17 +75,20 @@ pub(crate) struct Transaction {
     currency: String,
     created: i64,
     payment: Option<String>,
-    /// The source balance. `None` means the default, `card`.
+    /// Stripe's `source_type`, which selects the part of the balance that the transaction affects. `None`
+    /// means the default, `card`.
     source_type: Option<String>,
     available_on: Option<i64>,
-    /// The amount and the currency before a conversion, and its rate.
+    /// If the transaction was converted from another currency: the original amount and currency, and the
+    /// exchange rate.
     original: Option<(i64, String, Rate)>,
 }
 listed!(Transaction);
 
 impl Transaction {
     pub(super) fn new(category: Category, source: &str, amount: i64, currency: &str, created: i64) -> Self {
-        // A return of money has the same `source` as the original transaction, so its id needs a suffix.
+        // The id is derived from `source`. A transaction that undoes a refund, dispute or payout has the same
+        // `source` as the original transaction, so it needs a suffix to keep its id unique.
         let is_second = matches!(
             category,
             Category::RefundFailure | Category::DisputeReversal | Category::PayoutReversal
@@ -209,7 +214,8 @@ impl Book {
         balances
     }
 
-    /// Checks that the source balance selected by a transfer's or payout's `params` has `amount` available.
+    /// Checks that `amount` is available for a transfer or payout. Only the balance of the `source_type`
+    /// named in `params` counts.
     pub(super) fn check_available(
         &self,
         amount: i64,
@@ -251,8 +257,8 @@ impl Book {
 }
 
 impl Provider {
-    /// Adds `amount` to the balance in `currency`: a top-up from the platform's bank, or below zero an
-    /// adjustment by the provider.
+    /// Adds the parameter `amount` to the balance in `currency`. A positive amount is booked as a top-up from
+    /// the platform's bank, and a negative one as an adjustment by the provider.
     pub(crate) fn adjust_balance(&mut self, params: &Params) -> ApiResult {
         let code = currencies::currency(params, "currency")?;
         let amount =

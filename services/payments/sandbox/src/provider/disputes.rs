@@ -20,8 +20,9 @@ pub(crate) struct Dispute {
     currency: String,
     created: i64,
     status: String,
-    /// When the dispute was closed. Absent in old journals, where winning also returned the fee. Replay keeps
-    /// that behaviour, because the service has already booked it.
+    /// When the dispute was closed. Old journals lack this field, and were written by a sandbox that returned
+    /// the dispute fee on a win. A won dispute without this field therefore still gets its fee back on
+    /// replay, because the payment service has already booked that money.
     closed_at: Option<i64>,
     /// The amount returned when the dispute was won. `None` means the full amount.
     returned: Option<i64>,

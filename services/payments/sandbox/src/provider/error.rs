@@ -11,7 +11,8 @@ pub(crate) struct ApiError {
     pub(crate) message: String,
     /// The header `Stripe-Should-Retry`.
     pub(super) should_retry: Option<bool>,
-    /// Whether the endpoint began to execute. Only then is the error stored under the idempotency key.
+    /// Whether the error is stored under the request's idempotency key, and so is repeated on a retry. As at
+    /// Stripe, that happens only if the request passed validation and began to execute.
     pub(super) is_stored: bool,
 }
 

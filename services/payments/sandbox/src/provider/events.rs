@@ -69,7 +69,8 @@ impl Provider {
         self.record(Change::Event(Event { id, kind, created: self.seconds(), account, object }));
     }
 
-    /// The platform's own events. Those of connected accounts arrive by webhook only.
+    /// Lists the platform's own events. Events of connected accounts are left out, and are delivered only by
+    /// webhook.
     pub(super) fn list_events(&self, params: &Params) -> ApiResult {
         let types: Vec<&str> = params.array("types").collect();
         let oldest = self.seconds() - RETENTION_DAYS * DAY_SECONDS;

@@ -115,8 +115,9 @@ impl Provider {
         }
     }
 
-    /// Replays a change from an old journal. That format kept the idempotency key on each object, so the
-    /// cached response is rebuilt from it.
+    /// Replays a change from a version 0.2 journal. That format has no stored responses, but each object
+    /// carries the idempotency key of the request that created it. This rebuilds the response for that key
+    /// from the object.
     pub(super) fn apply_old(&mut self, change: &Change) {
         let origin = match change {
             Change::Session(it) => Some(("/v1/checkout/sessions", &it.key, &it.form, &it.id, it.created)),

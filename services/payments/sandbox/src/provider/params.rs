@@ -101,8 +101,8 @@ impl Params {
         Err(ApiError::invalid(name, format!("Invalid string: must be at most {max_chars} characters")))
     }
 
-    /// Rejects parameters that the endpoint does not have, and values beyond the general limits. `known` is
-    /// separated by spaces.
+    /// Rejects unknown parameters, and strings or metadata that exceed Stripe's size limits. `known` lists
+    /// the endpoint's parameter names, separated by spaces.
     pub(super) fn check(&self, known: &str) -> ApiResult<()> {
         for name in self.0.keys() {
             let root = name.split('[').next().unwrap_or_default();
@@ -129,7 +129,7 @@ impl Params {
         Err(ApiError::invalid(name, message))
     }
 
-    /// The keys and values of `name[key]=value`.
+    /// Returns the key and value of every parameter of the form `name[key]=value`.
     fn members<'a>(&'a self, name: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.0.iter().filter(|(_, value)| !value.is_empty()).filter_map(move |(field, value)| {
             Some((field.strip_prefix(name)?.strip_prefix('[')?.strip_suffix(']')?, value.as_str()))

@@ -168,8 +168,9 @@ impl Provider {
         json!({"object": "list", "data": pay_outs, "has_more": false})
     }
 
-    /// Pays out the balance if a schedule period has ended since `before`. After a restart, the last
-    /// transaction's time is used instead.
+    /// Makes the automatic payout if a day, week or month of the payout schedule has ended since `before`,
+    /// the previous clock reading. A restart loses that reading, so the time of the last balance transaction
+    /// is used if it is later.
     pub(super) fn pay_out_on_schedule(&mut self, before: Time) {
         let before = before.max(self.book.last_change());
         if self.schedule.period(before) < self.schedule.period(self.now) {

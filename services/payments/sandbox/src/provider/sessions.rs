@@ -145,7 +145,8 @@ impl Session {
         })
     }
 
-    /// The source balance for this session's payment, refunds and disputes. `None` means the default.
+    /// Stripe's `source_type`: the part of the platform's balance that this session's payment, refunds and
+    /// disputes affect. `None` means the default, `card`.
     pub(super) fn source_type(&self) -> Option<&'static str> {
         self.is_debit.then_some("bank_account")
     }

@@ -58,8 +58,8 @@ impl Provider {
         self.change_terms(Terms { pending_seconds, ..self.terms.clone() })
     }
 
-    /// Later payments, refunds and disputes in the currency `from` are converted into `to`, at `rate` between
-    /// their smallest units.
+    /// Sets an exchange rate, so that later payments, refunds and disputes in the currency `from` are
+    /// converted into the currency `to`. `rate` is in minor units of `to` per minor unit of `from`.
     pub(crate) fn set_rate(&mut self, params: &Params) -> ApiResult {
         let (from, to) = (currencies::currency(params, "from")?, currencies::currency(params, "to")?);
         let millionths = Amount::parse(params.required("rate")?).ok().and_then(|rate| rate.to_units(6));
@@ -72,7 +72,8 @@ impl Provider {
         self.change_terms(terms)
     }
 
-    /// Today's rate for a refund or dispute, if its payment was converted.
+    /// The current exchange rate for a refund or dispute of `payment`. Returns `None` if the payment itself
+    /// was not converted to another currency.
     pub(super) fn rate_for(&self, payment: &str) -> Option<Rate> {
         let session = self.payment(payment)?;
         let first = session.rate.as_ref()?;

@@ -144,7 +144,8 @@ pub(crate) struct Ledger {
     balances: BTreeMap<(String, String), Funds>,
     /// When holds expire, and their ids.
     timeouts: BTreeSet<(i64, String)>,
-    /// The history of all steps. A step's position (`seq`) is its index plus 1.
+    /// Every transfer and every change to a hold, in order. An entry's log position (`seq` in the API) is its
+    /// index plus 1.
     pub(super) log: Vec<Step>,
 }
 

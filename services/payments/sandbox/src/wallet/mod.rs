@@ -1,4 +1,5 @@
-//! The wallet of the sandbox, with the endpoints and rules of a web node.
+//! The sandbox's simulated wallet. It imitates the `/v1/wallet` endpoints and rules of a web node, the
+//! exchange's HTTP server.
 
 mod ledger;
 
@@ -78,7 +79,8 @@ async fn show_account(
     }))
 }
 
-/// The changes of all accounts after a position, the oldest first.
+/// Lists the postings of all accounts that follow the log position in the query parameter `after`, oldest
+/// first.
 async fn postings(State(sandbox): State<Sandbox>, RawQuery(query): RawQuery) -> Response {
     let query = query_of(query.as_deref());
     let (after, limit) = (number_in(&query, "after").unwrap_or(0), number_in(&query, "limit").unwrap_or(100));

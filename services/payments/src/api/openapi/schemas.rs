@@ -5,7 +5,8 @@ use crate::api::{requests, responses};
 use serde_json::{Value, json};
 use utoipa::{OpenApi, ToSchema};
 
-/// The types that operations and webhooks name. Those of their fields follow.
+/// The request and response types that the operations and webhooks refer to. The schemas of their fields'
+/// types are included automatically.
 #[derive(OpenApi)]
 #[openapi(components(schemas(
     requests::NewCheckout,

@@ -58,8 +58,9 @@ pub struct Started {
 }
 
 impl Started {
-    /// Joins the control group. The node also uses the group to compare its clock with those of other hosts
-    /// and to probe the links to them.
+    /// Joins the control group, the multicast group on which nodes exchange status and coordination messages.
+    /// The node also uses the group to compare its clock with those of other hosts and to probe the links to
+    /// them.
     ///
     /// # Errors
     /// A socket cannot be opened.
@@ -139,7 +140,8 @@ pub fn start_for(
 }
 
 /// Does the once-per-process setup for hosting `nodes` and returns the process clock. This starts host name
-/// resolution and discovery, and, if all nodes are followers, the thread that watches for clock steps.
+/// resolution and peer discovery. If all the nodes are followers, which only consume the cluster's output, it
+/// also starts a thread that restarts the process after a large step of the system clock.
 ///
 /// # Errors
 /// The host name of one of the nodes does not resolve, or a thread cannot be started.

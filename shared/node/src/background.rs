@@ -1,28 +1,31 @@
-//! Work for which no order waits, and which must still keep up with the orders.
+//! Runs background work that is not on the path of any order, but must keep up with the order flow.
 //!
-//! At a low priority it delays no order, but starves while all cores are busy. A thread cannot raise its priority again without
-//! privileges, so two threads take turns.
+//! At a low priority such work delays no order, but it starves while all CPU cores are busy, so it needs
+//! normal priority when it falls behind. An unprivileged thread cannot raise its priority after lowering it.
+//! The work therefore alternates between the calling thread and a low-priority helper thread.
 
 use crate::health;
 use crate::process::{BACKGROUND_NICE, lower_priority};
 use std::sync::mpsc::channel;
 use std::thread;
 
-/// How the work stands after a step.
+/// What one step of background work reports. It determines the priority at which the next step runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The next step has a low priority.
+    /// The work is keeping up, so the next step runs at a low priority.
     KeepingUp,
-    /// The next step has the caller's priority.
+    /// The work has fallen behind, so the next step runs at the calling thread's priority.
     Behind,
     /// There is no further step.
     Done,
 }
 
-/// Repeats a step until it is done or fails. A panic reaches the caller.
+/// Calls `step` repeatedly until it reports `Done` or fails. While it reports `KeepingUp`, it runs on a
+/// low-priority helper thread, and otherwise on the calling thread. A panic in `step` propagates to the
+/// caller.
 ///
 /// # Errors
-/// That of the step.
+/// Returns the first error from `step`.
 pub fn run<E: Send, F: FnMut() -> Result<Progress, E> + Send>(mut step: F) -> Result<(), E> {
     thread::scope(|scope| {
         let ((lend, lent), (give_back, returned)) = (channel::<&mut F>(), channel());
@@ -33,12 +36,13 @@ pub fn run<E: Send, F: FnMut() -> Result<Progress, E> + Send>(mut step: F) -> Re
                 while matches!(progress, Ok(Progress::KeepingUp)) {
                     progress = step();
                 }
-                // The caller waits for it.
+                // Hand the closure back to the calling thread. The send cannot fail, because that thread is
+                // blocked waiting for it.
                 let _ = give_back.send((step, progress));
             }
         });
         let name = thread::current().name().unwrap_or("background").to_owned();
-        // Without a second thread, all steps have the caller's priority.
+        // If the low-priority helper thread cannot be started, every step runs on the calling thread.
         let has_helper = thread::Builder::new().name(name).spawn_scoped(scope, work).is_ok();
         let (mut step, mut progress) = (&mut step, Ok(Progress::Behind));
         loop {
@@ -46,7 +50,8 @@ pub fn run<E: Send, F: FnMut() -> Result<Progress, E> + Send>(mut step: F) -> Re
                 Progress::Done => return Ok(()),
                 Progress::KeepingUp if has_helper => {
                     let back = lend.send(step).ok().and_then(|()| returned.recv().ok());
-                    // The helper has panicked, and the scope passes that on.
+                    // No reply means that the helper thread has panicked. `thread::scope` propagates the
+                    // panic when this closure returns.
                     let Some(back) = back else { return Ok(()) };
                     (step, progress) = back;
                 }

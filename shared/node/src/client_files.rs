@@ -8,14 +8,16 @@ use crate::process::raise_file_limit;
 use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The number of descriptors that clients never get. The five nodes of a host use about 110.
+/// The number of file descriptors that are reserved for the nodes and never given to client connections. For
+/// comparison, the five nodes of one host use about 110 in total.
 const RESERVED: u64 = 512;
-/// The descriptors that a process needs besides its clients': the reserve, and those that the nodes opened
-/// before the clients came.
+/// The number of file descriptors that a process needs in addition to its client connections. It covers the
+/// reserved descriptors and those that the nodes open before any client connects.
 pub const NODE_FILES: u64 = 2 * RESERVED;
 
-/// Raises the limit of open files by what another listener needs, and warns if the system allows too few.
-/// `setting` is the configuration key that `connections` comes from.
+/// Raises the process's open-file limit to allow for a listener with up to `connections` clients, on top of
+/// what earlier calls asked for. Warns if the system's hard limit is too low. `setting` is the configuration
+/// key that `connections` comes from.
 pub fn provide(connections: usize, setting: &str) {
     static NEEDED: AtomicU64 = AtomicU64::new(NODE_FILES);
     // No system allows more descriptors than this, and the bound keeps the sum from overflowing.
@@ -30,13 +32,15 @@ pub fn provide(connections: usize, setting: &str) {
     }
 }
 
-/// Whether a connection that was just accepted has a reserved descriptor, and so must be closed.
+/// Whether a newly accepted client connection got one of the highest file descriptors, which are reserved for
+/// the nodes. The caller must then close the connection.
 #[must_use]
 pub fn is_reserved(socket: &impl AsRawFd) -> bool {
     u64::from(socket.as_raw_fd().unsigned_abs()) >= first_reserved(raise_file_limit(0))
 }
 
-/// The lowest reserved descriptor. Under a low limit the reserve is smaller, so that some clients are served.
+/// The lowest file descriptor that is reserved for the nodes, given the open-file limit. At most a quarter of
+/// the limit is reserved, so that clients can still connect when the limit is low.
 fn first_reserved(limit: u64) -> u64 {
     limit - RESERVED.min(limit / 4)
 }

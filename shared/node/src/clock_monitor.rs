@@ -16,7 +16,7 @@ const GATEWAY_TOLERANCE: Nanos = Nanos(60 * Nanos::SECOND.0);
 enum ClockFault {
     /// No majority of the loggers' hosts agrees on the time, and this node's time is unconfirmed.
     NoMajority,
-    /// The system's clock differs from the majority's time.
+    /// This host's system clock differs from the time on which a majority of the loggers' hosts agree.
     Differs,
     /// The system's clock was stepped, and no other host confirms that.
     Stepped,

@@ -1,20 +1,22 @@
-//! Makes advice such as "see `lockstep status`" name the program that the operator really has.
+//! Rewrites hints such as "see `lockstep status`" so that they name the program that the operator is running.
 //!
-//! A user's service has the console's commands in its own program. Much of the advice is constant text in
-//! cores, which know nothing of the process, so the name is replaced where help, errors, problems and log
-//! lines are shown. Replies, publications and dumps of the log never pass through here.
+//! A service that a user builds on Lockstep offers the console's commands under its own program name. Many
+//! hints are constant strings in the sans-I/O state machines, which do not know that name. The name is
+//! therefore substituted on output, in help, errors, health problems and log lines. A service's replies and
+//! publications, and dumps of the replicated log, are never rewritten.
 
 use std::sync::OnceLock;
 
 static NAME: OnceLock<&str> = OnceLock::new();
 
-/// Declares that the running program has the console's commands, in place of `lockstep`.
+/// Declares that the running program offers the console's commands itself, so that hints in messages name it
+/// instead of `lockstep`.
 pub fn use_this_program() {
     NAME.get_or_init(crate::args::program_name);
 }
 
-/// Returns the message with the console's name in each command that it suggests. A command stands in
-/// backticks or after a colon.
+/// Replaces `lockstep` with the running program's name in each command that `message` suggests, if
+/// `use_this_program` was called. A command is recognised by a preceding backtick or colon.
 #[must_use]
 pub fn apply(message: String) -> String {
     match NAME.get() {

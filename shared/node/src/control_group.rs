@@ -44,7 +44,8 @@ pub struct ControlGroup<S = DatagramSocket> {
     schedule: ReadSchedule,
     /// The last heartbeat that this node sent.
     own_heartbeat: Option<NodeHeartbeat>,
-    /// The latest granted epoch, and the incarnation of this node that is a voting logger in it, if any.
+    /// The latest epoch that the supervisors have granted. If this node is a voting logger in that epoch,
+    /// also the incarnation (identity of the logger's storage) to which the grant gives the vote.
     granted: Option<(Epoch, Option<Incarnation>)>,
     /// The source address and latest heartbeat of another process that uses this node's id.
     duplicate: Option<(SocketAddr, NodeHeartbeat)>,
@@ -62,7 +63,8 @@ pub struct ControlGroup<S = DatagramSocket> {
 struct ReadSchedule {
     /// Time between two heartbeats of the leader.
     interval: Nanos,
-    /// When the last heartbeat of a leader with an open epoch arrived.
+    /// When the last heartbeat arrived from a leading sequencer that has opened its epoch, that is, completed
+    /// its takeover.
     leader_heard_at: Option<Nanos>,
     /// Whether this node itself has sent a leader heartbeat since the last cycle.
     is_leader: bool,
@@ -81,7 +83,8 @@ impl ReadSchedule {
     }
 }
 
-/// Whether this is the heartbeat of a leader whose epoch is open.
+/// Whether `message` is the heartbeat of a leading sequencer that has opened its epoch, that is, completed
+/// its takeover.
 fn is_leader_heartbeat(message: &Message) -> bool {
     matches!(message, Message::Leader(leading) if leading.open)
 }
@@ -138,14 +141,16 @@ impl<S: Socket> ControlGroup<S> {
         self.clock.as_ref().is_none_or(|monitor| monitor.clocks.is_confirmed())
     }
 
-    /// The offset to add to the process clock when taking a timestamp.
+    /// The offset to add to the monotonic process clock when taking a timestamp. It accounts for steps of the
+    /// system clock that other hosts have confirmed.
     #[must_use]
     pub fn adopted_step(&self) -> ClockOffset {
         self.clock.as_ref().map_or(ClockOffset(0), |monitor| monitor.clocks.adopted())
     }
 
-    /// The offset to add to the process clock for the best estimate of the true time. If this host's clock is
-    /// unconfirmed, it follows the majority of the loggers' hosts.
+    /// The offset to add to the process clock for the best estimate of the true time. If the other hosts have
+    /// not confirmed this host's clock, the estimate is the time on which a majority of the loggers' hosts
+    /// agree.
     #[must_use]
     pub fn cluster_time(&self) -> ClockOffset {
         let majority = self.clock.as_ref().and_then(|monitor| monitor.clocks.majority());
@@ -183,7 +188,8 @@ impl<S: Socket> ControlGroup<S> {
             self.own_heartbeat = Some(*heartbeat);
             self.update_vote();
         }
-        // Only routine heartbeats are delayed for bundling, since any other message may be urgent.
+        // Only the routine heartbeat of a ready node may be held back to share a datagram with other
+        // messages. Any other message may be urgent.
         let is_routine = matches!(&message, Message::Heartbeat(heartbeat) if heartbeat.ready);
         let envelope = Envelope { cluster: self.cluster, from: self.node, message };
         match control::encode(&envelope) {
@@ -209,8 +215,8 @@ impl<S: Socket> ControlGroup<S> {
     pub fn poll(&mut self, now: Nanos, on_message: &mut dyn FnMut(NodeId, Message)) -> io::Result<usize> {
         let granted_before = self.granted;
         if now >= self.schedule.next_read() {
-            // This holds for a node that was suspended too: it reads what arrived meanwhile before it judges
-            // that another node is silent.
+            // Read the socket even if epoll has not reported data. If this process was suspended, it must see
+            // the heartbeats that arrived in the meantime before concluding that another node is silent.
             self.receiver.force_read();
             if self.schedule.leader_heard_at.is_some() {
                 // A simulated node has no process, so its CPU time counts as zero.
@@ -319,7 +325,8 @@ impl<S: Socket> ControlGroup<S> {
         monitor.update(now, self.health);
     }
 
-    /// Records in the health of this process whether this logger votes.
+    /// If this node is a logger, updates its health record with whether it is a voter in the latest granted
+    /// epoch.
     fn update_vote(&self) {
         if let Some(health) = self.health
             && let Some(own) = self.own_heartbeat.filter(|own| own.role == Role::Logger)

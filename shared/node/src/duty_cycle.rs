@@ -19,8 +19,8 @@ use wire::Nanos;
 
 /// Work that one thread does in a duty cycle.
 pub trait Duty {
-    /// Does the work that is there and returns how much it was. It returns 0 only when every descriptor has
-    /// been read until it would block.
+    /// Performs one cycle of pending work and returns a work count. It must return 0 only if every descriptor
+    /// has been read until it would block, because the thread may then go to sleep.
     fn do_work(&mut self, now: Nanos) -> anyhow::Result<usize>;
 
     /// The next moment at which there will be work even if no descriptor becomes readable.
@@ -29,7 +29,8 @@ pub trait Duty {
     /// Adds the descriptors to wait for.
     fn descriptors(&self, out: &mut Vec<RawFd>);
 
-    /// The node's position, which every line of its log shows. `None`: another thread of the node reports it.
+    /// The node's position in the sequenced stream, which is shown in each of its diagnostic log lines.
+    /// `None` if another thread of the node reports the position.
     fn position(&self) -> Option<StreamPosition> {
         None
     }
@@ -38,7 +39,8 @@ pub trait Duty {
     fn on_start(&mut self, _waker: &Waker) {}
 }
 
-/// Drives an agent until the process is asked to stop. The clock is read once a cycle.
+/// Runs `agent`'s duty cycle on the calling thread until the process is asked to stop. The clock is read once
+/// per cycle.
 pub fn run(
     agent: &mut (impl Duty + ?Sized),
     clock: Clock,
@@ -70,7 +72,7 @@ pub fn run(
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum IdleStrategy {
-    /// Never wait: for a core of its own.
+    /// Busy-spin without ever sleeping. For a thread that has a dedicated CPU core.
     Spin,
     /// Yield the core after each empty cycle.
     Yield,
@@ -83,18 +85,20 @@ pub enum IdleStrategy {
 
 /// The longest sleep, so that the thread sees a request to stop even when nothing else happens.
 pub(crate) const LONGEST_SLEEP: Nanos = Nanos::from_millis(50);
-/// Empty cycles that `Backoff` spins, then yields, before it blocks.
+/// The `Backoff` strategy spins for `BACKOFF_SPINS` consecutive cycles without work, then yields for
+/// `BACKOFF_YIELDS` more, and then blocks.
 const BACKOFF_SPINS: u32 = 50;
 const BACKOFF_YIELDS: u32 = 100;
 
-/// The token of the waker and the timer.
+/// The epoll token for wake-ups by other threads and by the deadline timer.
 const WAKE_TOKEN: Token = Token(usize::MAX - 1);
-/// The token of other processes that share memory with this one.
+/// The epoll token of the pipe through which other processes wake this thread after sending it datagrams
+/// through shared memory.
 const INBOX_TOKEN: Token = Token(usize::MAX - 2);
 /// A thread that is busy asks the kernel at this interval which sockets are readable.
 const BUSY_POLL_INTERVAL: Nanos = Nanos(20_000);
 
-/// Lets one thread wait by its strategy.
+/// Makes a thread wait between duty cycles, according to its idle strategy.
 ///
 /// Descriptors are watched edge-triggered: a duty cycle that returns 0 must have read all of them until they
 /// would block. The thread marks the sockets that are readable ([`bus::readiness`]), so that a cycle reads only
@@ -107,7 +111,7 @@ pub struct Idle {
     waker: Waker,
     /// Lets other threads of this process interrupt the poll.
     reader: Arc<Reader>,
-    /// What other processes of this host send through shared memory.
+    /// Receives the datagrams that other processes on this host send through shared memory.
     inbox: Option<Inbox>,
     /// Wakes the thread at a deadline.
     timer: Timer,
@@ -129,13 +133,14 @@ impl Drop for Idle {
 }
 
 impl Idle {
-    /// Wakes up for these descriptors.
+    /// Creates the idle state for a thread that is to wake when any of `descriptors` becomes readable.
     pub fn new(strategy: IdleStrategy, descriptors: &[RawFd]) -> io::Result<Self> {
         let poll = Poll::new()?;
         let interrupt = mio::Waker::new(poll.registry(), WAKE_TOKEN)?;
         let timer = Timer::new()?;
         poll.registry().register(&mut SourceFd(&timer.descriptor()), WAKE_TOKEN, Interest::READABLE)?;
-        // Waking fails only if the counter of the eventfd is full, and then the thread is awake.
+        // Ignore the result of `wake`: it fails only if the eventfd's counter is full, in which case the
+        // thread has been woken already.
         let reader = Arc::new(Reader::new(move || drop(interrupt.wake())));
         let inbox = Inbox::open(&reader).unwrap_or_else(|error| {
             tracing::warn!(%error, "this thread receives from other processes through the network, and not through shared memory");
@@ -182,18 +187,20 @@ impl Idle {
         &self.waker
     }
 
-    /// Lets the thread sleep despite earlier wake-ups. The caller must check all its wakers afterwards.
+    /// Discards pending wake-ups, so that they do not prevent the thread from sleeping. The caller must then
+    /// check all its wakers, or it could miss input.
     pub(crate) fn clear_wakeups(&self) {
         self.reader.begin_cycle();
     }
 
-    /// Called after each cycle with the work it did, and the next moment at which there will be some.
+    /// Call this after each duty cycle, with the cycle's work count and the next deadline. If the cycle found
+    /// no work, this waits according to the idle strategy.
     pub fn idle(&mut self, work: usize, now: Nanos, deadline: Option<Nanos>) -> io::Result<()> {
         if std::mem::take(&mut self.has_slept) {
             self.polled_at = now;
         }
         let waited = self.wait(work, now, deadline);
-        // The next cycle reads what has arrived until now.
+        // Clear pending wake-ups, since the next cycle will read everything that has arrived so far.
         self.reader.begin_cycle();
         waited
     }
@@ -203,8 +210,10 @@ impl Idle {
         if work > 0 || has_received || deadline.is_some_and(|at| at <= now) {
             self.empty_cycles = 0;
             self.busy_cycles = self.busy_cycles.saturating_add(1);
-            // One busy cycle may have done all the work. A thread that stays busy must learn of its other
-            // sockets too, and soon, but not in each cycle: nodes that share a thread work for each other.
+            // Skip epoll after a single busy cycle, which may have finished all the work. A thread that stays
+            // busy must still find out soon which other sockets have become readable. Poll at an interval
+            // rather than in every cycle, because nodes that share a thread create work for each other and so
+            // cause many busy cycles in a row.
             let is_due = now.since(self.polled_at) >= BUSY_POLL_INTERVAL;
             return if self.busy_cycles > 1 && is_due && !self.sockets.is_empty() {
                 self.poll_sockets(now, Some(Duration::ZERO))
@@ -223,12 +232,14 @@ impl Idle {
             }
             IdleStrategy::Backoff | IdleStrategy::Block => return self.block(now, deadline),
         }
-        // One call tells which sockets are readable. To read each of them costs a call for each.
+        // Ask epoll, without blocking, which sockets are readable. That takes one system call, whereas trying
+        // to read them all would take one per socket.
         self.poll_sockets(now, Some(Duration::ZERO))
     }
 
     fn block(&mut self, now: Nanos, deadline: Option<Nanos>) -> io::Result<()> {
-        // The timer bounds every sleep. A timeout of the poll would cost one more timer each time.
+        // Bound the sleep with our own timer, which usually stays armed across sleeps. Passing a timeout to
+        // epoll would make the kernel set up another timer for every sleep.
         let latest = now.saturating_add(LONGEST_SLEEP);
         self.set_timer(now, deadline.map_or(latest, |at| at.min(latest)))?;
         if !self.reader.may_sleep() {
@@ -248,12 +259,14 @@ impl Idle {
         Ok(())
     }
 
-    /// Marks the sockets that are readable. Without a timeout it waits until one is.
+    /// Calls epoll and records which sockets are readable. If `timeout` is `None`, blocks until a socket is
+    /// readable or the thread is woken.
     fn poll_sockets(&mut self, now: Nanos, timeout: Option<Duration>) -> io::Result<()> {
         self.sockets.update(self.poll.registry())?;
         self.polled_at = now;
         let polled = self.poll.poll(&mut self.events, timeout);
-        // Do this before waking nodes below, or the thread would interrupt its own next poll.
+        // Mark the thread as awake before waking its nodes below. Otherwise their wakers would signal this
+        // thread's own eventfd, and the next poll would return for nothing.
         self.reader.awake();
         match polled {
             // A signal woke the thread. The caller checks whether it was the request to stop.
@@ -269,8 +282,8 @@ impl Idle {
         Ok(())
     }
 
-    /// Sets the timer unless it is set for that moment already, or for an earlier one that is still to come:
-    /// one needless wake-up costs less than a system call for every deadline that moves.
+    /// Arms the timer for `at`, unless it is already due to fire at or before that time. An occasional early
+    /// wake-up is cheaper than a system call every time the deadline is postponed.
     fn set_timer(&mut self, now: Nanos, at: Nanos) -> io::Result<()> {
         if self.timer_set_for.is_some_and(|set| set > now && set <= at) {
             return Ok(());

@@ -42,7 +42,8 @@ pub struct Health {
     peer_heard_at: AtomicU64,
     /// Whether this logger votes: [`VOTES_UNKNOWN`], [`VOTES`] or [`DOES_NOT_VOTE`].
     votes: AtomicU8,
-    /// Engines only: the number of client order ids that count against `engine.names`.
+    /// Engines only: the number of client order ids that the engine remembers, which the setting
+    /// `engine.names` limits.
     client_order_ids: AtomicU64,
     /// Engines only: the number of balances that a bust or correction has left negative.
     pub(crate) unpaid_debts: AtomicU64,
@@ -65,11 +66,14 @@ pub struct Health {
     clock_step: AtomicI64,
     /// See [`Health::log_ahead`].
     log_ahead: AtomicU64,
-    /// The subjects whose archive currently cannot be written.
+    /// The names of the node's archiving tasks, such as "retention", whose last attempt to write an archive
+    /// failed.
     failing_archives: Mutex<BTreeSet<&'static str>>,
-    /// The subjects whose files have changed and cannot be reloaded.
+    /// The kinds of reloadable files, such as passwords or certificates, that have changed on disk but could
+    /// not be reloaded.
     failing_reloads: Mutex<BTreeSet<&'static str>>,
-    /// Probing nodes only: the results of the UDP probes from other hosts and of the TCP probes to them.
+    /// Set only on the node that tests the network on behalf of its host: the results of the UDP probes from
+    /// other hosts and of the TCP probes to them.
     links: Mutex<(Option<Vec<Link>>, Vec<TcpLink>)>,
     /// Whether the node has been ready at any time since the process started.
     was_ready: AtomicBool,
@@ -315,7 +319,8 @@ impl Health {
         (heard_at != Nanos(0)).then(|| now.since(heard_at))
     }
 
-    /// Records whether this logger's current incarnation is a voter in the latest granted epoch.
+    /// Records whether this logger, with the storage that it currently has, is a voter in the latest epoch
+    /// that the supervisors have granted.
     pub(crate) fn set_votes(&self, votes: bool) {
         self.votes.store(if votes { VOTES } else { DOES_NOT_VOTE }, Ordering::Relaxed);
     }
@@ -330,12 +335,14 @@ impl Health {
         }
     }
 
-    /// Sets the number of client order ids that count against `engine.names`.
+    /// Sets the number of client order ids that the engine remembers, which the setting `engine.names`
+    /// limits.
     pub(crate) fn set_client_order_ids(&self, used: u64) {
         self.client_order_ids.store(used, Ordering::Relaxed);
     }
 
-    /// The number of client order ids that count against `engine.names`, or 0 if the node is not an engine.
+    /// The number of client order ids that the engine remembers, which the setting `engine.names` limits. 0
+    /// if the node is not an engine.
     #[must_use]
     pub fn client_order_ids(&self) -> u64 {
         self.client_order_ids.load(Ordering::Relaxed)
@@ -367,8 +374,8 @@ impl Health {
             .filter(|offset| offset.0 != UNKNOWN_OFFSET)
     }
 
-    /// The size of a system clock step that the process has not adopted. `None` if the node does not compare
-    /// clocks.
+    /// How far the system clock has been stepped without the process applying the step to its own time, which
+    /// it does only once other hosts confirm it. `None` if the node does not compare clocks.
     #[must_use]
     pub fn clock_step(&self) -> Option<ClockOffset> {
         Some(ClockOffset(self.clock_step.load(Ordering::Relaxed))).filter(|step| step.0 != UNKNOWN_OFFSET)
@@ -400,8 +407,9 @@ impl Health {
         !self.failing_archives.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
-    /// Reports whether the last attempt to reload a subject's files has failed. Unlike a problem, this leaves
-    /// the node ready, so that one bad file on all hosts does not take them all out of a load balancer.
+    /// Records whether the last attempt to reload the files named by `subject`, such as passwords or
+    /// certificates, failed. Unlike `set_problem`, this does not fail the node's readiness check. Otherwise
+    /// one bad file deployed to all hosts would take them all out of the load balancer.
     pub fn set_reload_failing(&self, subject: &'static str, is_failing: bool) {
         let mut failing = self.failing_reloads.lock().unwrap_or_else(PoisonError::into_inner);
         if is_failing {

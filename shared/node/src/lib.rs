@@ -37,8 +37,8 @@
 //!   spinning raises latency from microseconds to milliseconds. A cycle reads only the sockets that epoll
 //!   reports as ready.
 //! - Periodic work is aligned to multiples of its interval, so that a thread wakes once for all its nodes.
-//! - A thread is woken only if a client is waiting for its next step. Other threads poll when the sequencer
-//!   sends its heartbeat.
+//! - A datagram wakes a thread only if a client's response depends on that thread handling it. Other threads
+//!   poll instead, at the times at which the sequencer sends its heartbeat.
 //! - Nodes that share a thread run in the order in which a request passes through them. In a single process,
 //!   a lone order therefore gets its response in the next cycle, usually with no system call between reading
 //!   the order and writing the report.

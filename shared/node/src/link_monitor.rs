@@ -38,7 +38,8 @@ impl LinkMonitor {
         Some(Self { links, hosts, node: node.id, problem: None })
     }
 
-    /// Evaluates the probes that have arrived.
+    /// Checks the probe datagrams received from other hosts for links that drop long datagrams. Logs any
+    /// change, and updates the node's health record.
     pub(crate) fn update(&mut self, now: Nanos, health: Option<&Health>) {
         let links: Vec<_> = self.links.heard(now).collect();
         let problem = self.describe(&links);

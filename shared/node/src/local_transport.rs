@@ -78,8 +78,9 @@ fn has_neighbours(configuration: &Configuration, is_here: &impl Fn(&NodeEntry) -
         && here.iter().any(|node| elsewhere.iter().any(|other| other.address.ip() == node.address.ip()))
 }
 
-/// The shared memory name. Processes get the same name only if they could also reach each other over the
-/// network: they have the same cluster, key and network namespace.
+/// The name under which processes find each other's shared memory. Two processes get the same name only if
+/// they could also reach each other over the network, that is, if they have the same cluster, key and network
+/// namespace.
 fn meeting_place(configuration: &Configuration) -> String {
     let namespace = fs::metadata("/proc/self/ns/net").map_or(0, |metadata| metadata.ino());
     let (cluster, group) = (configuration.cluster_id(), configuration.streams.sequenced);

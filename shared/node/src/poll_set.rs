@@ -42,7 +42,7 @@ impl Source {
     }
 }
 
-/// A thread's sources. The token of a source is its index.
+/// The sockets and other files that one thread polls. Each one's epoll token is its index in `sources`.
 #[derive(Debug, Default)]
 pub(crate) struct PollSet {
     sources: Vec<Source>,
@@ -61,14 +61,16 @@ impl PollSet {
         for descriptor in descriptors {
             readiness::watch(*descriptor);
             let source = self.source_for(*descriptor);
-            // Registering again makes the kernel report waiting data for the new reader too.
+            // Deregister the socket so that the next update registers it again. Epoll is edge-triggered, and
+            // would otherwise not report data that was already waiting before this reader was added.
             source.deregister(registry);
             source.readers.push((*descriptor, waker.clone()));
         }
         self.updated_at = None;
     }
 
-    /// The source that already has this descriptor's kernel socket, or else an unused one.
+    /// Returns the entry to which `descriptor` should be added: the one that already has another descriptor
+    /// of the same kernel socket, or else an empty one.
     fn source_for(&mut self, descriptor: RawFd) -> &mut Source {
         let shared = readiness::shared_socket(descriptor);
         let is_same = |(other, _): &(RawFd, Waker)| readiness::shared_socket(*other) == shared;
@@ -96,7 +98,8 @@ impl PollSet {
         self.updated_at = None;
     }
 
-    /// Registers the sources that are to wake the thread now, and no others. Call it before each poll.
+    /// Registers with epoll each socket for which some node currently wants wake-ups, and deregisters the
+    /// rest. Call it before each poll.
     pub(crate) fn update(&mut self, registry: &Registry) -> io::Result<()> {
         let changes = Some(readiness::wakeup_changes());
         if self.updated_at != changes {

@@ -58,8 +58,8 @@ pub fn notify_on_stop_signals(notify: impl Fn() + Send + 'static) -> io::Result<
     std::thread::Builder::new().name("signals".to_owned()).spawn(wait).map(drop)
 }
 
-/// Asks every thread to stop when it is dropped. A thread holds one, so that its panic ends the whole process
-/// and not half of it.
+/// Asks every thread to stop when it is dropped. A thread holds this guard so that, if it panics, the whole
+/// process shuts down instead of running on without it.
 #[derive(Debug)]
 pub struct StopOnDrop(pub Shutdown);
 

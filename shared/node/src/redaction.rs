@@ -1,6 +1,7 @@
 //! Keeps passwords out of error messages about configuration files, which end up in logs and tickets.
 
-/// Parts of key names and values that suggest a secret. An `@` follows the password in a URL.
+/// Substrings that suggest that a configuration line holds a secret. `@` is included because it follows the
+/// password in a URL.
 const SIGNS: [&str; 8] = ["passw", "pwd", "secret", "token", "_key", "$argon2", "postgres", "@"];
 
 /// Whether a line or value of a configuration must not be printed.

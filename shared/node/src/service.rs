@@ -1,4 +1,5 @@
-//! A node as a service of its process: driven in duty cycles, and ended well. [`crate::shared_thread`] drives several.
+//! The lifecycle of a node within its process: it runs in duty cycles, and then shuts down gracefully. This
+//! module runs one node per thread; [`crate::shared_thread`] runs several on one thread.
 
 use crate::health::{self, DutyCycleGuard, Health};
 use crate::{Duty, Idle, Shutdown, Started};
@@ -6,12 +7,14 @@ use anyhow::Context;
 use std::os::fd::RawFd;
 use wire::Nanos;
 
-/// A service that was asked to stop is asked this often whether it has finished.
+/// During a graceful shutdown, how often to check whether the node has finished.
 const FINISH_INTERVAL: Nanos = Nanos::from_millis(1);
 
-/// An open node. [`Duty::do_work`] is called in each cycle until the end.
+/// A node that has been opened and is ready to run. [`Duty::do_work`] is called in every cycle until the node
+/// has shut down.
 pub trait Service: Duty + Send {
-    /// Called once a cycle after the request to stop. Returns true once no other node and no client waits for this one.
+    /// Called in every cycle after shutdown has been requested. Returns true when the node can stop, because
+    /// no other node and no client is waiting for it any more.
     ///
     /// # Errors
     /// The node cannot go on.
@@ -22,11 +25,11 @@ pub trait Service: Duty + Send {
     /// Closes the node after its last cycle. This may wait for a disk.
     ///
     /// # Errors
-    /// Something that the node has to leave behind is missing, or one of its other threads has failed.
+    /// The node could not save what it must persist on shutdown, or one of its other threads has failed.
     fn close(self: Box<Self>) -> anyhow::Result<()>;
 }
 
-/// A service with what its cycles need.
+/// A running node, with the shutdown flag and health records that each of its duty cycles uses.
 pub(crate) struct RunningService {
     pub(crate) service: Box<dyn Service>,
     shutdown: Shutdown,
@@ -36,7 +39,7 @@ pub(crate) struct RunningService {
 
 /// The state of a service after a cycle.
 pub(crate) enum Cycle {
-    /// It did this much work, and goes on.
+    /// The service keeps running. The value is the cycle's work count.
     Worked(usize),
     /// It was asked to stop, and has finished.
     Finished,
@@ -76,7 +79,8 @@ impl RunningService {
     }
 }
 
-/// Drives a service in this thread until its process is asked to stop, and ends it.
+/// Runs a node's duty cycle on the calling thread until shutdown is requested and the node has finished, and
+/// then closes the node.
 ///
 /// # Errors
 /// The service has failed.

@@ -19,38 +19,40 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use wire::Nanos;
 
-/// The standby takes over after a cycle has blocked for between half of this time and all of it.
+/// If one node's cycle blocks, for example on a stalled disk, a standby thread takes over running the other
+/// nodes. That happens after 50% to 100% of this timeout.
 const STALL_TIMEOUT: Nanos = Nanos::from_millis(50);
 
-/// A service for a thread that it shares with others.
+/// A node to be run on a thread that it shares with other nodes.
 pub struct SharedService {
     /// The name of its node.
     pub node: String,
-    /// Services with a lower number are driven before it in each cycle.
+    /// The node's position in the running order. In each cycle, lower numbers run first.
     pub order: u8,
     /// Whether its cycle may wait for a disk.
     pub may_block: bool,
     /// The open node.
     pub service: Box<dyn Service>,
-    /// The request to finish and to end.
+    /// Set to request a graceful shutdown of the node.
     pub shutdown: Shutdown,
-    /// The request to end at once, wherever the service stands.
+    /// Set to stop the node immediately, without letting it finish its work.
     pub abort: Shutdown,
     /// The health of its node.
     pub health: &'static Health,
 }
 
-/// How a service of a shared thread has ended.
+/// A node that has stopped running on a shared thread, and the reason.
 pub struct EndedService {
     /// The name of its node.
     pub node: String,
-    /// It is closed or dropped by the receiver, since both may wait for a disk or for other threads.
+    /// The stopped node. The recipient must close or drop it. The shared thread does neither, because both
+    /// can block on a disk or on other threads.
     pub service: Box<dyn Service>,
-    /// `Ok`: it was asked to, and has finished.
+    /// `Ok` if the node was asked to shut down and finished gracefully.
     pub result: Result<(), ServiceFailure>,
 }
 
-/// Why a service has ended by itself. The others of its thread go on.
+/// Why a node stopped without a graceful shutdown. The other nodes on its thread keep running.
 #[derive(Debug, thiserror::Error)]
 pub enum ServiceFailure {
     /// It was aborted on request.
@@ -59,7 +61,7 @@ pub enum ServiceFailure {
     /// It returned an error.
     #[error("{0:#}")]
     Error(anyhow::Error),
-    /// It panicked. The message stands in the log.
+    /// The node panicked. The panic message has been logged.
     #[error("it panicked")]
     Panic,
 }
@@ -79,8 +81,8 @@ impl fmt::Debug for EndedService {
     }
 }
 
-/// A thread that drives several services, one after the other in each cycle. They exchange datagrams without waking
-/// one another. Clones stand for the same thread.
+/// A thread that drives several services, one after the other in each cycle. They exchange datagrams without
+/// waking one another. Clones refer to the same thread.
 #[derive(Clone, Debug)]
 pub struct SharedThread {
     services: Sender<Arrival>,
@@ -88,10 +90,10 @@ pub struct SharedThread {
 }
 
 impl SharedThread {
-    /// Starts the thread. It ends with the process, and reports each service that ends.
+    /// Starts the thread, which runs until the process exits. It calls `on_end` for each service that stops.
     ///
     /// # Errors
-    /// The system refuses the thread or what it waits with.
+    /// The operating system cannot create the thread, or its epoll instance or timers.
     pub fn start(
         name: &str,
         config: ThreadConfig,
@@ -126,7 +128,7 @@ impl SharedThread {
 
     /// Adds a service, which has its first cycle at once.
     pub fn add(&self, service: SharedService) {
-        // The thread ends with the process only.
+        // The send cannot fail, because the receiving thread runs until the process exits.
         let _ = self.services.send(Arrival::New(service));
         self.wake();
     }
@@ -155,7 +157,8 @@ type CycleResult = Option<Result<(), ServiceFailure>>;
 impl Member {
     fn cycle(&mut self, now: Nanos) -> CycleResult {
         health::set_current(self.running.health);
-        // The state of a service that panicked is not used again: it is dropped.
+        // `AssertUnwindSafe` is justified because a service that panicked is dropped, and its state is never
+        // used again.
         match catch_unwind(AssertUnwindSafe(|| self.running.cycle(now))) {
             _ if self.abort.requested() => Some(Err(ServiceFailure::Aborted)),
             Ok(Ok(Cycle::Worked(work))) => {
@@ -172,29 +175,34 @@ impl Member {
 
 enum Arrival {
     New(SharedService),
-    /// A service whose cycle has ended after the others went on without it.
+    /// A service that blocked for so long that the standby thread took over the other services. Its cycle has
+    /// ended with this result, and it is being handed back to the scheduler.
     Back(Box<Member>, CycleResult),
 }
 
 /// The state of the scheduler. The thread that holds it runs the services.
 struct Driver {
     idle: Idle,
-    /// The services in the order in which they run. A slot is empty while its service has a cycle.
+    /// The services in the order in which they run. A service is taken out of its slot, leaving `None`, while
+    /// its cycle is running.
     members: Vec<Option<Box<Member>>>,
     arrivals: Receiver<Arrival>,
-    /// How often the driver was parked. It lets a thread that was replaced recognise that the parked driver is
-    /// no longer its own.
+    /// How many times this scheduler state has been parked, that is, left for the standby thread before a
+    /// cycle that may block. After that cycle, a thread compares the count to find out whether the standby
+    /// has taken over in the meantime.
     parkings: u64,
     watchdog_set_at: Nanos,
 }
 
-/// What the two threads share.
+/// The state shared by the thread that runs the services and the standby thread, which takes over if a cycle
+/// blocks.
 struct ThreadPair {
-    /// The driver, during a cycle that may block.
+    /// Holds the scheduler state during a cycle that may block, so that the standby thread can take it over.
     parked: Mutex<Option<Box<Driver>>>,
     /// Wakes the standby. The working thread keeps postponing it, so the standby normally never runs.
     watchdog: Timer,
-    /// Shared, so that no datagram stays with a thread that is stuck.
+    /// The datagrams that are waiting to be sent in a bundle. Both threads use the same outbox, so that none
+    /// are stranded if one thread blocks.
     outbox: Outbox,
     clock: Clock,
     thread: SharedThread,
@@ -206,7 +214,8 @@ impl ThreadPair {
         self.parked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Waits until the other thread is stuck in a cycle.
+    /// Waits as the standby thread until the working thread is stuck in a blocking cycle, then takes over the
+    /// scheduler state and returns it.
     fn stand_by(&self) -> Box<Driver> {
         loop {
             self.watchdog.wait().expect("reading a timer fails only if the buffer is too short");
@@ -218,7 +227,8 @@ impl ThreadPair {
 
     /// Drives the services until the other thread has taken them over.
     fn drive(&self, mut driver: Box<Driver>) {
-        // Begin a new cycle, so that no socket counts as drained from the last time that this thread drove.
+        // Advance this thread's cycle counter. A shared socket is skipped if it was already drained in the
+        // current cycle, and the counter is still at the cycle in which this thread last ran the services.
         driver.idle.clear_wakeups();
         loop {
             let now = self.clock.now();
@@ -239,7 +249,8 @@ impl ThreadPair {
         }
     }
 
-    /// Gives one cycle to each service that has work. Returns `None` if the standby took the driver meanwhile.
+    /// Gives one cycle to each service that has work. Returns the scheduler state, or `None` if a cycle
+    /// blocked for so long that the standby thread took over.
     fn run_ready(&self, mut driver: Box<Driver>, now: Nanos) -> Option<Box<Driver>> {
         for at in 0..driver.members.len() {
             let is_ready = |member: &mut Box<Member>| member.waker.take() || member.due <= now;
@@ -249,7 +260,8 @@ impl ThreadPair {
                 let parking = self.park(driver);
                 result = member.cycle(now);
                 let Some(back) = self.parked().take_if(|driver| driver.parkings == parking) else {
-                    // The receiver lives as long as the process.
+                    // The standby thread has taken over, so hand this service back to it. The send cannot
+                    // fail, because the channel's receiver lives as long as the process.
                     let _ = self.thread.services.send(Arrival::Back(member, result));
                     self.thread.wake();
                     return None;
@@ -266,10 +278,13 @@ impl ThreadPair {
         Some(driver)
     }
 
-    /// Leaves the driver where the standby finds it if the next cycle blocks. Returns the number of this parking.
+    /// Before a cycle that may block, stores the scheduler state where the standby thread can take it over,
+    /// and keeps the watchdog armed. Returns a serial number, with which the caller can later check that no
+    /// takeover happened.
     fn park(&self, mut driver: Box<Driver>) -> u64 {
-        // Lock first: if the watchdog expires while this thread is suspended here, the standby must wait for the
-        // driver instead of finding none and going back to sleep.
+        // Take the lock before arming the watchdog. If this thread is preempted here and the watchdog fires,
+        // the standby thread then waits on the lock until the scheduler state is stored. Otherwise it would
+        // find nothing and go back to sleep.
         let mut parked = self.parked();
         let now = self.clock.now();
         if now.since(driver.watchdog_set_at).0 >= STALL_TIMEOUT.0 / 2 {
@@ -306,7 +321,8 @@ impl ThreadPair {
 
     fn end(&self, driver: &mut Driver, member: Member, result: Result<(), ServiceFailure>) {
         driver.idle.unwatch(&member.running.descriptors());
-        // A gateway that relied on this node's events must now ask to be woken by other hosts.
+        // Give every remaining node a cycle. If the stopped node was an engine, a gateway on this thread may
+        // have relied on its events, and must re-enable wake-ups for the events from other hosts.
         self.thread.wake();
         (self.on_end)(EndedService { node: member.node, service: member.running.service, result });
     }

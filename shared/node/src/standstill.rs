@@ -8,7 +8,7 @@ const WINDOW: Nanos = Nanos(2 * Nanos::SECOND.0);
 /// Each pause is capped at this length, so that a single long one cannot mark the node as stalled.
 const LONGEST_PAUSE: Nanos = Nanos(WINDOW.0 / 4);
 
-/// Adds up how late a periodic task runs.
+/// Detects a stalled node by adding up how late one of its periodic tasks runs.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Standstill {
     counted: Nanos,

@@ -19,12 +19,12 @@ use std::os::fd::{AsRawFd, RawFd};
 use std::sync::Arc;
 use wire::{Epoch, Nanos, NodeId, Position, Rules};
 
-/// The resend interval for an unchanged supplement. It must be shorter than the time for which
-/// `lockstep status --once` listens.
+/// How often to resend the supplement (the JSON part of a status report) while it is unchanged. The interval
+/// must be shorter than the time for which `lockstep status --once` listens.
 const SUPPLEMENT_INTERVAL: Nanos = Nanos::from_millis(400);
 
-/// Marks a datagram as a supplement. It occupies the position of a status's cluster id, and no cluster has
-/// this id.
+/// Marks a datagram as a supplement, the JSON part of a status report. An ordinary status datagram has the
+/// cluster id in this position, and no cluster has this id.
 const SUPPLEMENT_MARK: u64 = 0;
 /// The maximum length of a problem's description, in bytes.
 const MAX_PROBLEM_BYTES: usize = 400;
@@ -174,13 +174,14 @@ impl<S: Socket> StatusPublisher<S> {
         }
     }
 
-    /// Sets the last position at which another engine had the same digest as this one. The next supplement
-    /// reports it.
+    /// Sets the last log position at which another engine had the same state digest as this one. It is
+    /// included in the next status report.
     pub fn set_attested(&mut self, attested: Option<Position>) {
         self.attested = attested;
     }
 
-    /// Sets the voters as this supervisor knows them, for the next supplement.
+    /// Sets the cluster's voting loggers and supervisors, as this supervisor knows them, for the next status
+    /// report.
     pub fn set_voters(&mut self, voters: Voters) {
         self.voters = Some(voters);
     }
@@ -190,7 +191,7 @@ impl<S: Socket> StatusPublisher<S> {
         self.instance = Some(instance);
     }
 
-    /// Sets the rules under which this engine executes commands, for the next supplement.
+    /// Sets the rules version under which this engine executes commands, for the next status report.
     pub fn set_active_rules(&mut self, rules: Rules) {
         self.active_rules = Some(rules);
     }
@@ -211,7 +212,8 @@ impl<S: Socket> StatusPublisher<S> {
         }
     }
 
-    /// Sets the number of client order ids that count against `engine.names`, for the metrics.
+    /// Sets the metric for the number of client order ids that the engine remembers, which the setting
+    /// `engine.names` limits.
     pub fn set_client_order_ids(&self, used: u64) {
         if let Some(health) = self.health {
             health.set_client_order_ids(used);
@@ -392,7 +394,9 @@ pub struct Supplement {
     pub version: String,
     /// The newest rules version that the node's software supports.
     pub rules: Rules,
-    /// Services only: the newest [revision](cluster::schema::REVISION) that the node's software supports.
+    /// Only in clusters that run a user's service rather than the exchange: the newest
+    /// [revision](cluster::schema::REVISION) of the library that runs services, as supported by the node's
+    /// software.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revision: Option<u8>,
     /// Engines only: the active rules version. Not reported by releases that support only rules up to
@@ -404,12 +408,14 @@ pub struct Supplement {
     /// Engines only: why the last snapshot could not be written or read back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_failure: Option<String>,
-    /// Engines only: how many timers have panicked or were quarantined since the engine loaded its state.
+    /// Engines only: how many of the application's timers have been lost since the engine loaded its state,
+    /// because they panicked or were quarantined (skipped on purpose).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lost_timers: Option<NonZeroU64>,
     /// Engines only: the last position at which another engine had the same digest.
     pub attested: Option<Position>,
-    /// Loggers only: whether the current incarnation is a voter, as far as the logger knows.
+    /// Loggers only: whether the logger, with the storage that it currently has, is a voter, as far as it
+    /// knows.
     pub votes: Option<bool>,
     /// Engines only: the utilization of each limit.
     pub limits: Vec<LimitUsage>,
@@ -458,8 +464,9 @@ impl Supplement {
         }
     }
 
-    /// Describes the faults that need an operator although the node works. Unlike problems, they leave the
-    /// node ready, so that they do not block the rolling upgrade that corrects them.
+    /// Describes faults that need an operator's attention but do not stop the node from working. Unlike
+    /// `problems`, these do not make the node unready, so they cannot block the rolling upgrade that would
+    /// fix them.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let snapshot = self.snapshot_failure.as_ref().map(|reason| {

@@ -37,8 +37,8 @@ impl<S: Socket> MulticastSender<S> {
         Self { socket, group, carrier: None }
     }
 
-    /// Makes this sender piggyback its datagrams on a pending bundle for the `carrier` group, if there is one
-    /// ([`Bundling::Join`]).
+    /// Lets this sender's datagrams piggyback on traffic to the `carrier` group. If this thread has datagrams
+    /// waiting to be sent to that group, they all go out as one ([`Bundling::Join`]).
     #[must_use]
     pub fn joining(self, carrier: SocketAddrV4) -> Self {
         Self { carrier: Some(carrier.into()), ..self }
@@ -69,8 +69,9 @@ pub struct SessionNames {
     pub tag: [u8; 3],
 }
 
-/// The average bytes per event that an engine budgets for its retransmission buffer. If events are larger, as
-/// compact events are, it retains fewer than `rings.events`.
+/// The average bytes per event that an engine budgets for its retransmission buffer. If events are larger on
+/// average, the buffer holds fewer than the configured `rings.events`. That is the case with compact events,
+/// which pack several transfers into one event.
 const MEAN_EVENT_BYTES: usize = 1 << 10;
 
 impl SessionNames {
@@ -83,7 +84,7 @@ impl SessionNames {
         self.numbered(stream, epoch.0)
     }
 
-    /// The session of a gateway's commands.
+    /// The MoldUDP64 session in which one incarnation (run) of a gateway sends its commands.
     ///
     /// # Panics
     /// If the incarnation does not fit four base-36 digits.

@@ -9,8 +9,8 @@ use seal::Peer;
 use std::collections::BTreeSet;
 use wire::NodeId;
 
-/// The minimum number of event journals. With only one, the loss of a host would stall followers and the
-/// delivery of missed reports.
+/// The minimum number of event journals. With only one, losing its host would stall the nodes that follow the
+/// events, and the delivery of reports that clients have missed.
 const MIN_JOURNALS: usize = 2;
 
 /// The loggers with `events = false`.

@@ -203,7 +203,8 @@ pub struct Extensions {
     pub processes_with_any_threads: Vec<String>,
     /// `cluster.compact_events`: whether gateways ask for compact events.
     pub compact_events: bool,
-    /// The corridors and auction settings of the instruments that have any.
+    /// The price corridors (allowed price ranges) and auction settings, for each instrument that configures
+    /// them.
     #[cfg(feature = "exchange")]
     pub price_controls: std::collections::BTreeMap<wire::InstrumentId, wire::auction::PriceControls>,
     /// Each participant's default self-trade prevention mode, for orders that specify none.
@@ -444,7 +445,8 @@ pub struct Fix {
 /// The index of used client order ids that each gateway keeps on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ids {
-    /// The memory budget, in bytes, for the filters that spare lookups from reading the index files.
+    /// The memory budget, in bytes, for the in-memory filters that let most lookups avoid reading the index
+    /// files.
     pub memory: usize,
 }
 
@@ -569,8 +571,8 @@ pub struct NodeEntry {
     pub commands: Option<SocketAddrV4>,
     /// The mode in which an engine starts.
     pub mode: EngineMode,
-    /// The node's client listeners, IPv4 or IPv6. The fields `fix`, `fix_tls`, `http`, `api` and `metrics`
-    /// repeat those that accept IPv4.
+    /// The addresses at which the node listens for clients, IPv4 or IPv6. Those that accept IPv4 clients are
+    /// also available in this struct's fields `fix`, `fix_tls`, `http`, `api` and `metrics`.
     pub listeners: Listeners,
     /// Where a gateway listens for FIX.
     pub fix: Option<SocketAddrV4>,

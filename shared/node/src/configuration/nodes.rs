@@ -147,8 +147,8 @@ fn shared_address(
     };
     let tcp = |node: &NodeEntry| {
         let mut addresses = tcp_addresses(node, publishers.get(&node.id).copied().unwrap_or_default());
-        // Ignore wildcard addresses for metrics and market data, since nodes on different hosts can each bind
-        // the same one.
+        // For the metrics and market data listeners, a wildcard address such as `0.0.0.0:9464` is not a
+        // conflict, since nodes on different hosts can each bind it.
         for address in &mut addresses[FIRST_OF_ONE_HOST..] {
             address.take_if(|address| address.ip().is_unspecified());
         }
@@ -186,7 +186,8 @@ impl Configuration {
     }
 }
 
-/// The address at which a node of this role accepts connections of other nodes, if it does.
+/// Returns `address` if nodes of this role accept TCP connections from other nodes there, and `None`
+/// otherwise.
 fn tcp_address(role: Role, address: SocketAddrV4) -> Option<SocketAddr> {
     matches!(role, Role::Supervisor | Role::Logger | Role::Publisher).then_some(address.into())
 }

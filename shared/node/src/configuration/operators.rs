@@ -21,14 +21,17 @@ pub struct Operators {
 }
 
 impl Operators {
-    /// Whether every process that reaches the control group can operate the cluster. If there is no operator
-    /// but `two` demands signatures, as after a reload has removed the last operator, no one can.
+    /// Whether operator commands need no signature, so that any process that can reach the control group may
+    /// operate the cluster. This requires that no operators are configured and that no permission needs two
+    /// operators. If a reload has removed the last operator while `two` is still set, the cluster is not
+    /// open, and nobody can operate it.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.entries.is_empty() && self.two.is_empty()
     }
 
-    /// Says which commands cannot be given for lack of operators, if there are any.
+    /// Returns a warning if some permission requires two operators but fewer than two hold it, so that its
+    /// commands cannot be given.
     #[must_use]
     pub fn shortage(&self) -> Option<String> {
         let permission = self.two.iter().copied().find(|permission| {
@@ -97,8 +100,10 @@ pub(super) fn operators(source: &SourceFile<'_>, file: &File) -> Result<Operator
         }
         entries.push(entry);
     }
-    // Too few operators for `two` are accepted. After an operator has left, nodes must still start, and the
-    // remaining operators must still be able to halt the market.
+    // `two` lists the permissions that need a second operator's approval. Accept the file even if fewer than
+    // two operators hold such a permission: after an operator has left, nodes must still start, and the
+    // remaining operators must still be able to halt the market. Reject it only if there are no operators at
+    // all.
     let two = file.operators.two.clone();
     if let Some(permission) = two.first().filter(|_| entries.is_empty()) {
         let reason = format!("\"{permission}\" needs two operators, and there is no [[operator]]: add them");

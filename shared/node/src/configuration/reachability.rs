@@ -83,14 +83,16 @@ impl Configuration {
         self.extensions.reachability.discovery_port
     }
 
-    /// The address at which a node listens, if `listen` names one.
+    /// The IP address that the node binds instead of its advertised one, if the `listen` setting provides
+    /// one.
     #[must_use]
     pub fn listen_host(&self, node: &NodeEntry) -> Option<Ipv4Addr> {
         self.extensions.reachability.listen.get(&node.id).copied()
     }
 
-    /// The bind address for one of a node's advertised addresses. `listen` replaces the IP address only if it
-    /// equals that of the node's `address`.
+    /// The address to bind for one of a node's advertised addresses. If the advertised IP address is that of
+    /// the node's main `address`, and the `listen` setting provides another, that one is used. Otherwise the
+    /// address is unchanged.
     #[must_use]
     pub fn listen_address(&self, node: &NodeEntry, address: impl Into<SocketAddr>) -> SocketAddr {
         let address = address.into();
@@ -98,7 +100,8 @@ impl Configuration {
         host.map_or(address, |host| (host, address.port()).into())
     }
 
-    /// The unicast network, or `None` if the transport uses multicast.
+    /// The handle through which multicast groups are emulated with unicast, or `None` if the transport uses
+    /// real multicast.
     pub(crate) fn unicast(&self) -> Option<Unicast> {
         (!self.uses_multicast()).then(|| {
             let address = |node: &NodeEntry| (node.id, self.route(node, self.discovery_address(node)));

@@ -8,7 +8,7 @@ use wire::Nanos;
 
 /// Limits of `rows`: fewer rows make many small files, more take too much memory.
 const ROW_LIMITS: std::ops::RangeInclusive<usize> = 100..=10_000_000;
-/// Limits of `every`.
+/// The allowed range of `reports.every`, the longest delay before a record is written.
 const INTERVAL_LIMITS: std::ops::RangeInclusive<Nanos> =
     Nanos::from_millis(100)..=Nanos(3_600 * Nanos::SECOND.0);
 

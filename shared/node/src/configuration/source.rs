@@ -13,7 +13,8 @@ use wire::TextError;
 /// Some editors put this character at the start of a file.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 const NO_BREAK_SPACE: char = '\u{a0}';
-/// A known word is suggested if it is at least this similar (1 is equal).
+/// For a misspelt key, a valid key is suggested only if their similarity is at least this, where 1 means
+/// identical.
 const MIN_SIMILARITY: f64 = 0.75;
 
 /// Reads the file, with a helpful error if it is not UTF-8.
@@ -84,8 +85,9 @@ fn trim(value: &mut DeValue<'_>) {
     }
 }
 
-/// The known word that is most similar to the unknown one. The parser's message has this form: unknown field
-/// `dta`, expected one of `name`, `data`.
+/// Builds a "did you mean" hint for a misspelt key or value, by picking the most similar of the words that
+/// the parser expected. The parser's `message` has this form: unknown field `dta`, expected one of `name`,
+/// `data`.
 fn suggestion(message: &str) -> Option<String> {
     let (found, expected) = message.strip_prefix("unknown ")?.split_once(", expected ")?;
     let quoted =

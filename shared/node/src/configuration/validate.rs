@@ -26,7 +26,9 @@ use wire::Nanos;
 const HEARTBEATS_BEFORE_FAILOVER: u64 = 4;
 /// The minimum `takeover` timeout, in hot engine heartbeat intervals.
 const HEARTBEATS_BEFORE_TAKEOVER: u64 = 2;
-/// The defaults of `beat` and `takeover`, by `engine.standby`.
+/// The defaults for the hot engine's heartbeat interval (`timing.beat`) and for how long it may be silent
+/// before its successor takes over (`timing.takeover`). They depend on whether `engine.standby` is "muted" or
+/// "echo".
 const MUTED_BEAT: Nanos = Nanos::from_millis(2);
 const MUTED_TAKEOVER: Nanos = Nanos::from_millis(10);
 const ECHO_BEAT: Nanos = Nanos::from_millis(20);
@@ -276,8 +278,9 @@ fn rings(source: &SourceFile<'_>, rings: &raw::Rings) -> Result<Rings, Configura
         let reason = format!("uncommitted must be between 1 and 1048576, not {}", rings.uncommitted);
         return Err(source.error_in("rings", "uncommitted", reason));
     }
-    // A new epoch may replace all uncommitted frames, and a receiver that missed them must still be able to
-    // get them retransmitted.
+    // Every ring of frames or events must be larger than the limit on uncommitted frames. A new epoch may
+    // replace all uncommitted frames, and a receiver that missed them must still be able to get them
+    // retransmitted.
     for (name, len) in named.into_iter().filter(|(name, _)| *name != "commands") {
         if len <= rings.uncommitted {
             let reason = format!(
@@ -304,8 +307,9 @@ fn rings(source: &SourceFile<'_>, rings: &raw::Rings) -> Result<Rings, Configura
     })
 }
 
-/// Returns `beat` and `takeover`, with defaults applied. In echo mode the successor already publishes, so
-/// clients never wait for a takeover and the default timeout can be long enough to tolerate a busy host.
+/// Returns the hot engine's heartbeat interval (`beat`) and the silence after which its successor takes over
+/// (`takeover`), with defaults applied. In echo mode the successor already publishes every event, so clients
+/// never wait for a takeover. The default timeout can then be long enough to tolerate a busy host.
 fn engine_timing(timing: &raw::Timing, standby: Standby) -> (Nanos, Nanos) {
     let takeover = match standby {
         Standby::Muted => MUTED_TAKEOVER,

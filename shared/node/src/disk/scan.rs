@@ -30,10 +30,10 @@ const SEGMENT_SUFFIX: &str = ".seg";
 #[derive(Clone, Debug)]
 pub struct NodeFiles {
     pub(super) directory: PathBuf,
-    /// Directories with an explicit kind that cannot be inferred from their name. They may be outside the
-    /// node's directory.
+    /// Directories whose kind of files is stated explicitly, because it cannot be inferred from the
+    /// directory's name. They may be outside the node's directory.
     pub(super) placed: Vec<(PathBuf, FileKind)>,
-    /// The local retention period of each kind that has one.
+    /// How long each kind of file stays on the local disk, for the kinds that have a retention period.
     pub(super) kept: Vec<(FileKind, Nanos)>,
 }
 
@@ -124,7 +124,8 @@ impl NodeFiles {
         scan.directory(&self.directory, None, false, 0)?;
         for (path, kind) in &self.placed {
             if !path.starts_with(&self.directory) && path.is_dir() {
-                // The second directory of a kind is the archive of the first one.
+                // If `placed` lists two directories for the same kind of file, the first holds the live files
+                // and the second is their archive.
                 let is_archive = self
                     .placed
                     .iter()

@@ -157,7 +157,8 @@ impl From<FileUsage> for Growth {
     }
 }
 
-/// The days until these files have filled the free bytes of their disk; `None` if they never do.
+/// Predicts in how many days `files` will have used up the `free` bytes on their disk. Returns `None` if they
+/// stop growing before that.
 #[must_use]
 pub fn days_until_full(free: u64, files: &[Growth]) -> Option<f64> {
     let day_of_limit = |files: &Growth| Some((files.room? as f64 / files.per_day as f64, files.per_day));

@@ -17,8 +17,8 @@ pub(super) fn calendar(
     let raw::Calendar { zone, weekdays, holidays, half_days, .. } = raw.get_ref();
     let reject = |reason: String| source.error_at(raw, format!("[calendar]: {reason}"));
     let mut hours = trading_hours(raw.get_ref());
-    // The end of day forces a closing auction that is still running to uncross. So the default end of day
-    // leaves time for the longest possible auction.
+    // A closing auction that is still running at the end of day is forced to uncross. If `end_of_day` is not
+    // configured, default to a time late enough for the longest possible auction to finish.
     let delay = controls.values().map(PriceControls::longest_delay).max();
     if let Some(delay) =
         delay.filter(|_| hours.closing_auction.is_some() && raw.get_ref().end_of_day.is_none())

@@ -65,16 +65,16 @@ pub struct Addition {
 /// The result of comparing the configuration with the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Comparison {
-    /// Mismatches that can only be mistakes. A session that contradicts the log is rejected. For all other
-    /// entries, the log's value applies.
+    /// Mismatches in values that can never change, so the file must be mistaken. A `[[session]]` with such a
+    /// mismatch is not allowed to log on. For all other entries, the log's value applies.
     pub contradictions: Vec<Contradiction>,
     /// Mismatches in values that operators may change. The log's value applies until an operator brings the
     /// log and the file into line.
     pub differences: Vec<Contradiction>,
     /// New entries in dependency order: each refers only to entries in the log or earlier in this list.
     pub additions: Vec<Addition>,
-    /// Commands that record the CompIDs that are missing from the log or have been legitimately renamed. The
-    /// log stores CompIDs since rules version 2.
+    /// Commands that record a session's CompID in the log, for each session whose CompID the log lacks or
+    /// that has been legitimately renamed. The log stores CompIDs since rules version 2.
     pub names: Vec<NameSession>,
 }
 
@@ -241,8 +241,9 @@ impl Configuration {
                 continue;
             }
             let configured = self.market_terms(terms);
-            // A sequencer does not see the attachments of commands after its snapshot, so it may lack an
-            // instrument's extended terms. Skip the comparison in that case.
+            // An instrument's extended terms, such as its tick table and fee tiers, travel in attachments
+            // (optional extra fields) of a command. A sequencer does not see those for commands after its
+            // snapshot. If the file has extended terms and `log` has none, skip the comparison.
             let has_default_terms = !self.extensions.markets.contains_key(&id);
             let Some(defined) =
                 log.markets.get(&id).copied().or_else(|| has_default_terms.then(|| MarketTerms::of(known)))
@@ -331,7 +332,8 @@ impl Configuration {
                 ),
             );
         }
-        // A participant may rename its session, if the former CompID is not in use any more.
+        // A different CompID in the log counts as a legitimate rename if the session belongs to a participant
+        // and no session in the file still uses the old CompID.
         let is_renamed = owner != ParticipantId(0)
             && was.is_some_and(|was| self.sessions.iter().all(|other| other.comp_id != *was));
         match was {
@@ -342,8 +344,8 @@ impl Configuration {
         }
     }
 
-    /// Suggests the id that the operator probably meant: a session that belongs to the participant in the log
-    /// but not in the file.
+    /// For a `[[session]]` whose id contradicts the log, suggests the id that the operator probably meant.
+    /// That is the lowest session id that the log assigns to the same participant but the file does not.
     fn probable_id(&self, entry: &SessionEntry, log: &Definitions) -> Option<SessionId> {
         let theirs = log.sessions.iter().filter(|(_, owner)| **owner == entry.participant).map(|(id, _)| *id);
         let is_free = |id: &SessionId| {
@@ -428,8 +430,8 @@ fn addition(entry: Entry, name: String, define: String) -> Addition {
     Addition { entry, name, commands: Vec::new(), define }
 }
 
-/// The first immutable term of an instrument that differs: the key, the configured value, and the log's
-/// value.
+/// Compares an instrument's immutable terms in the file and in the log. Returns the first that differs, as
+/// its configuration key, the file's value and the log's value.
 fn changed_term(
     configured: &InstrumentTerms,
     defined: &InstrumentTerms,
@@ -450,7 +452,8 @@ fn changed_term(
     both.find(|(one, other)| one != other).map(|((key, one), (_, other))| (key, one, other))
 }
 
-/// The first difference among the terms that operators can change.
+/// Compares the terms of an instrument that operators can change (ticks, lot size and fees) in the file and
+/// in the log, and describes the first difference.
 fn changed_market(configured: &MarketTerms, defined: &MarketTerms, decimals: u8) -> Option<String> {
     let values = |market: &MarketTerms| {
         [

@@ -27,7 +27,8 @@ pub struct Definitions {
     /// The sessions by CompID.
     pub(super) by_comp_id: BTreeMap<String, SessionId>,
     pub(super) instruments: BTreeMap<InstrumentId, InstrumentTerms>,
-    /// The extended market terms of each instrument whose events carried them.
+    /// Each instrument's extended market terms (base asset, tick table, fee tiers), if an event in the log
+    /// has carried them.
     pub(super) markets: BTreeMap<InstrumentId, MarketTerms>,
     pub(super) limits: BTreeMap<(AccountId, InstrumentId), RiskLimits>,
     pub(super) permissions: BTreeMap<(AccountId, InstrumentId), Permission>,

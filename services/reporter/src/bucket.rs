@@ -15,8 +15,8 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::timeout;
 
-/// The number of concurrent uploads. With a distant store, latency dominates, so this many take about as long
-/// as one.
+/// The number of concurrent uploads. With a distant store, latency dominates, so a group of concurrent
+/// uploads takes about as long as a single upload.
 const CONCURRENT_WRITES: usize = 16;
 /// The interval at which a pending request is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -13,7 +13,7 @@ use wire::{
 
 /// The number of decimal places in an amount column. It covers every price, but a currency can have more.
 const DIGITS: u8 = 12;
-/// The largest value of a column with 38 digits.
+/// The largest unscaled value that fits an amount column, which is a 38-digit decimal.
 const MAX_UNITS: i128 = 10_i128.pow(38) - 1;
 
 /// A price, notional value or sum of money at full precision. Values that fit a column are normalised to the
@@ -28,7 +28,7 @@ impl Amount {
     /// The amount zero.
     pub const ZERO: Self = Self::of_column(0);
 
-    /// Creates an amount from a column's units of 10⁻¹².
+    /// Creates an amount from a count of 10⁻¹² units, the scale of an amount column.
     pub(crate) const fn of_column(units: i128) -> Self {
         Self { units, decimals: DIGITS }
     }

@@ -1,5 +1,5 @@
 //! Serialises the reporter's state for checkpoints: the context needed from earlier events, and the rows of
-//! the current part.
+//! the current part (the range of events whose report files are still growing).
 
 use crate::cells::Amount;
 use crate::days::TradingDay;
@@ -28,8 +28,9 @@ persist!(Folder { table, day, symbol });
 persist!(TradingDay { date, begin, end });
 persist!(StoreProgress { day, from, upto });
 
-/// The escape value that precedes an amount which does not fit a column. It lies outside a column's range, so
-/// it is unambiguous.
+/// A checkpoint normally stores an amount at the scale of a report column, `decimal(38,12)`. An amount that
+/// does not fit is stored as this marker, followed by its units and decimals. The marker has more than 38
+/// digits, so it cannot be mistaken for an amount.
 const LONG_AMOUNT: i128 = i128::MIN;
 
 impl Persist for Amount {
@@ -153,8 +154,8 @@ impl PartWriter {
         self.time.save(to);
     }
 
-    /// Loads a checkpoint into a fresh writer, and checks it against the store progress that the writer was
-    /// created with.
+    /// Loads a checkpoint into a fresh writer, and checks it against the report files in the store, whose
+    /// progress the writer was given when it was created.
     fn restore(&mut self, from: &mut Reader<'_>) -> anyhow::Result<()> {
         let (store, newest) = (self.written, from.read::<StoreProgress>()?);
         (self.from, self.place) = from.read()?;
@@ -166,14 +167,15 @@ impl PartWriter {
             self.time = from.read()?;
         }
         if store.from > self.place.outbound {
-            // The store already has a later part, so the checkpoint's part is complete and its rows can be
-            // dropped.
+            // The store already has files that begin after the checkpoint's last event. So the files that
+            // were still growing at the checkpoint have been completed, and their rows can be dropped.
             self.files.clear();
             (self.from, self.rows) = (store.from, 0);
             return Ok(());
         }
-        // The store may be further along in the same part than the checkpoint. If it is behind, files were
-        // deleted, and only a full replay can regenerate them.
+        // The store's newest files may cover more events than the checkpoint recorded, provided that they
+        // begin at the same event. If they cover fewer, files were deleted, and only a full replay can
+        // regenerate them.
         let is_further = store.from == self.from && store.upto.outbound >= newest.upto.outbound;
         anyhow::ensure!(
             store == newest || is_further,

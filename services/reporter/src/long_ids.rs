@@ -10,7 +10,7 @@ use wire::{ClOrdId, Event};
 /// The original strings of long ids, by hashed key.
 pub(crate) type Strings = BTreeMap<ClOrdId, Bytes>;
 
-/// The minimum number of new strings between two garbage collections.
+/// The minimum number of long ids to add before the unused ones are garbage-collected again.
 const SLACK: usize = 1_024;
 
 /// The long ids still needed: those of the current event, of open orders, and of trades that can still be
@@ -43,8 +43,8 @@ impl LongIds {
             .flat_map(|order| order.former_names.first().copied().into_iter().chain([order.view.cl_ord_id]));
         let traded = records.trades.iter().flat_map(|trade| keys(Record::Trade(trade))).flatten();
         self.strings = open.chain(traded).filter_map(|key| all.remove_entry(&key)).collect();
-        // Space the collections in proportion to their cost, so that the amortised cost per string is
-        // constant.
+        // This garbage collection scans all open orders and remembered trades. Run the next one only after at
+        // least that many new strings, so that the amortised cost per string is constant.
         self.drop_at = self.strings.len() + (records.entries.len() + records.trades.len()).max(SLACK);
     }
 

@@ -29,8 +29,8 @@ use wire::{Event, Nanos, Outbound, Position, Symbol};
 /// The number of files encoded and written as one batch. This bounds memory use, and lets the reporter
 /// process events between batches.
 const FILES_PER_TASK: usize = 16;
-/// The backpressure threshold: with more completed parts than this waiting to be written, the reporter stops
-/// reading events.
+/// The backpressure threshold: the reporter stops reading events while more than this many completed parts
+/// wait to be written. A part is the set of report files for one range of events.
 const MAX_WAITING_PARTS: usize = 2;
 /// How long after the end of a day, by the wall clock, to assume that its last event has arrived.
 const LAST_EVENT_DELAY: Nanos = Nanos(5 * Nanos::SECOND.0);
@@ -93,9 +93,11 @@ impl fmt::Display for Folder {
 /// The point up to which the report store has been written, as derived from its newest files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StoreProgress {
-    /// The day of the newest part. The part keeps this day even if the exchange's calendar has changed since.
+    /// The trading day of the newest part (the set of files for the latest range of events). The part stays
+    /// under this day even if the exchange's calendar has changed since.
     pub day: Option<Date>,
-    /// The first event of the newest part. All earlier parts are complete.
+    /// The first event of the newest part, which is the set of files that may still grow. The files for all
+    /// earlier events are complete.
     pub from: Outbound,
     /// The last event covered by any file of the newest part.
     pub upto: EventPosition,
@@ -252,9 +254,9 @@ pub struct PartWriter {
     pub(crate) written: StoreProgress,
     /// The store's progress as of the last completed task.
     pub(crate) newest: StoreProgress,
-    /// The store's progress once the current task completes.
+    /// What `newest` will be once the pending write task has completed.
     next: Option<StoreProgress>,
-    /// The first event of this part.
+    /// The number of the first event in the part (the set of files) that is being built.
     pub(crate) from: Outbound,
     /// The last event that was applied.
     pub(crate) place: EventPosition,
@@ -262,11 +264,12 @@ pub struct PartWriter {
     pub(crate) time: Nanos,
     days: TradingDays,
     pub(crate) day: Option<TradingDay>,
-    /// The last applied event when `check_clock` ended the day. It prevents a duplicate end-of-day task.
+    /// The number of the last applied event at the time when `check_clock` queued the end-of-day reports.
+    /// This stops the same reports from being queued again, by the clock or by the next day's first event.
     pub(crate) ended_at: Option<Outbound>,
     pub(crate) files: BTreeMap<Folder, GrowingFile>,
-    /// The round-robin cursor: the current part's most recently encoded file. Resuming after it ensures that
-    /// no file starves when write requests arrive faster than they complete.
+    /// The folder of the most recently encoded file. The next batch starts after it, in round-robin order, so
+    /// that no file is starved when writes are requested faster than they complete.
     last_made: Option<Folder>,
     pub(crate) rows: usize,
     work: VecDeque<Work>,
@@ -373,8 +376,8 @@ impl PartWriter {
         self.place.outbound >= self.written.upto.outbound
     }
 
-    /// Queues every file with new records for writing. Does nothing until the replay has caught up with the
-    /// store.
+    /// Queues every file with new records for writing. After a restart, this does nothing until all events
+    /// that the stored files cover have been applied again, so that no file is replaced by a shorter version.
     pub fn request_write(&mut self) {
         if !self.is_past_written() {
             return;
@@ -447,7 +450,8 @@ impl PartWriter {
 
     /// Completes this part. The next event begins another one.
     fn complete_part(&mut self) {
-        // Ending a part before the end of its stored files would put some records into two parts.
+        // After a restart, the store may already have files of this part. Completing the part before the last
+        // event that they cover would write some of their records again, into the next part.
         assert!(self.is_past_written(), "no part is shorter than what was written of it");
         let unwritten =
             std::mem::take(&mut self.files).into_iter().filter(|(_, file)| file.changed || file.requested);
@@ -455,8 +459,9 @@ impl PartWriter {
         let range = self.range();
         self.rows = 0;
         self.from = self.place.outbound.next();
-        // Replace any pending `PresentPart` request, which was made for this part. Left in the queue, it
-        // would write the next part's files before these.
+        // A queued `PresentPart` request was made for the part being completed, so replace it. If it stayed
+        // in the queue, it would apply to the next part, whose files would then be written before this
+        // part's.
         let waiting = self.work.iter().position(|work| matches!(work, Work::PresentPart));
         let complete = Work::CompletePart(range, unwritten);
         match waiting {

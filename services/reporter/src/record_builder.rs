@@ -43,8 +43,8 @@ pub struct RecordBuilder {
     pub(crate) currencies: BTreeMap<CurrencyId, (CurrencyCode, u8)>,
     pub(crate) participants: BTreeMap<ParticipantId, ParticipantName>,
     pub(crate) accounts: BTreeMap<AccountId, ParticipantId>,
-    /// The id of the first client-opened account, and the owner of each such account. Their ids are
-    /// consecutive, so they index the vector.
+    /// The owners of the accounts that clients have opened: the id of the first such account, and a vector of
+    /// owners. These accounts have consecutive ids, so an account's index is its id minus the first id.
     pub(crate) opened: (AccountId, Vec<ParticipantId>),
     pub(crate) sessions: BTreeMap<SessionId, ParticipantId>,
     pub(crate) transfers: TransferTracker,
@@ -239,8 +239,8 @@ impl RecordBuilder {
         })
     }
 
-    /// One side of a trade was corrected or busted. The buyer's event comes first; the seller's one completes
-    /// the record.
+    /// Applies the correction or bust of one side of a trade. The engine emits one event per side, the
+    /// buyer's first, so the updated record is passed to `out` on the seller's event.
     fn changed(
         &mut self,
         event: &Event<'_>,

@@ -254,7 +254,7 @@ rows! {
         client_transfer: Option<ClOrdId>,
     }
 
-    /// The last frame that a state includes.
+    /// The log position of the engine state from which an end-of-day row was taken: the last frame executed.
     StatePosition {
         /// The sequence number of the frame.
         sequence: Seq,
@@ -337,7 +337,7 @@ rows! {
         queue: Queue,
         /// Buy or sell.
         side: Side,
-        /// The number of orders before it in its queue.
+        /// The number of orders ahead of this one in its queue.
         before: u32,
         /// The order id.
         order: OrderId,

@@ -18,8 +18,9 @@ use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 use wire::{Event, Nanos};
 
-/// The maximum number of files per repair, which keeps their rows in memory. Each repair replays the events
-/// from the start, so damaged files are batched for up to `COLLECT_FOR`.
+/// The maximum number of damaged files to repair in one batch, limited because their rows are held in memory.
+/// Each batch replays all events from the start, so damaged files are collected for up to `COLLECT_FOR`
+/// first.
 const FILES_PER_REPAIR: usize = 16;
 const COLLECT_FOR: Nanos = Nanos(60 * Nanos::SECOND.0);
 
@@ -105,8 +106,8 @@ impl Scrubber {
             let EventRange { from, upto, .. } = damaged.range;
             let progress = match part_number(&damaged.path) {
                 Some(_) => StoreProgress { day: day_of(&damaged.path), from, upto },
-                // An end-of-day file comes from the engine's state, so start the part after its range to
-                // avoid collecting rows.
+                // An end-of-day file is rebuilt from the engine's state, not from rows. Make the writer start
+                // after the file's last event, so that it collects no rows during the replay.
                 None => StoreProgress { from: upto.outbound.next(), ..StoreProgress::default() },
             };
             (damaged, PartWriter::new(cluster, usize::MAX, progress).with_days(trading_days(configuration)))

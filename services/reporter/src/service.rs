@@ -23,9 +23,9 @@ use wire::{Event, Nanos, Position};
 /// A day's end-of-day reports are skipped if the loggers cannot supply the engine's state for this long, so
 /// that the other reports can continue.
 const END_OF_DAY_TIMEOUT: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// The time slice for which the reporter alternately writes files and reads events. With thousands of
-/// instruments a full round of writes takes far longer, and polling only once between writes would not keep
-/// up with the events.
+/// The reporter alternates between writing files for this long and reading events for this long. With
+/// thousands of instruments, writing all changed files takes far longer, and a single poll for events between
+/// writes would not keep up with the stream.
 const WRITE_TIME: Nanos = Nanos::from_millis(250);
 
 /// The reporter with its store.
@@ -84,8 +84,8 @@ pub fn run(started: &Started) -> anyhow::Result<()> {
         }
         Err(error) => return Err(error),
     };
-    // Events already in the reports are still needed to rebuild the open orders and the trades that can be
-    // busted. A checkpoint avoids replaying them.
+    // Restore a checkpoint if there is one. Without it, even events that are already in the reports must be
+    // replayed, to rebuild the open orders and the trades that can still be busted.
     let position = node.begin();
     if let Destination::Directory(path) = started.description.reports_of(&started.node) {
         let mut scrubber =
@@ -148,8 +148,8 @@ impl ReporterNode {
         })
     }
 
-    /// Begins with a checkpoint, if there is one that agrees with the files, and returns the last event that
-    /// it includes.
+    /// Restores the reporter's state from a checkpoint, if there is one that is consistent with the stored
+    /// report files. Returns the position of the last event that the state includes.
     pub fn begin(&mut self) -> EventPosition {
         let Some(mut checkpoints) = self.checkpoints.take() else { return self.reporter.position() };
         let position = checkpoints.restore(&mut |from| {

@@ -182,9 +182,10 @@ impl Store {
         Ok(StoreProgress::of(day, &ranges).unwrap_or_default())
     }
 
-    /// Lists the files of the newest part. Parts do not span days, so it is normally in the latest day that
-    /// has files. A reset of the log's time can leave older parts under future dates, so the search also
-    /// covers the last two days with files up to today.
+    /// Lists the files of the newest part: those whose name has the highest starting event number. They are
+    /// normally all in the latest day's folders. But if the log's time once ran ahead and was reset, older
+    /// files may lie under future dates. So search all future days, and also the two most recent days up to
+    /// today that have files.
     fn newest_files(&self) -> Result<Vec<String>, StoreError> {
         // The names sort by date.
         let mut days = BTreeSet::new();

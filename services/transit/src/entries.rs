@@ -64,8 +64,9 @@ impl Entry {
         Self { kind: EntryKind::Posted, credit_id, to_account, amount, currency, request: Some(request) }
     }
 
-    /// The entry for a payment out of the transit account. The event's attachments tell whether it is an
-    /// incoming credit or a return to the payer.
+    /// Builds the entry for a payment out of a transit account, the account that represents another cluster.
+    /// The event's optional fields (`attachments`) tell whether the payment credits an incoming transfer or
+    /// returns an outgoing one to its payer.
     #[must_use]
     pub fn paid(
         credit_id: ClOrdId,
@@ -80,8 +81,8 @@ impl Entry {
         Self { kind, credit_id, to_account, amount, currency, request: carried.map(|(request, _)| request) }
     }
 
-    /// Whether this entry credits `amount` for `request`. The request digests are compared only if both sides
-    /// have the full request.
+    /// Whether this entry is the credit of `amount` for `request`. Payee, amount and currency must match. The
+    /// requests' digests are compared too, but only if the entry carries a request and `request` is complete.
     #[must_use]
     pub fn is_credit_of(&self, request: &Remittance, amount: Amount) -> bool {
         (self.kind, self.to_account, self.amount) == (EntryKind::Credited, request.to_account, amount)

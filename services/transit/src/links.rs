@@ -93,7 +93,9 @@ impl Persist for Link {
     }
 }
 
-/// A cluster's histories and its links to other clusters, as of the last applied event.
+/// A cluster's fencing state for cross-cluster transfers, as of the last applied event. It consists of the
+/// cluster's histories (the stretches of its log between failovers or restores) and its links (for each
+/// partner cluster, the position there that this log depends on).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Links {
     /// The id and first event number of each history in the log, oldest first.
@@ -137,7 +139,8 @@ impl Links {
         Position { history: Token(self.histories.last().map_or(0, |(chain, _)| *chain)), seq: last.0 }
     }
 
-    /// The link of a transit account.
+    /// The link to the partner cluster that the transit account `via` represents, or the default value if
+    /// none has been recorded.
     #[must_use]
     pub fn link(&self, via: AccountName) -> Link {
         self.links.get(&via).copied().unwrap_or_default()

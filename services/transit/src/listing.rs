@@ -13,7 +13,8 @@ use wire::{AccountName, ClOrdId, Nanos};
 pub const PAGE_LEN: usize = 1_000;
 /// The maximum number of partner clusters in a [`Poll`].
 pub const MAX_PARTNERS: usize = 100;
-/// A page ends early once the original client requests in it total this many bytes.
+/// The size limit of a page of open transfers. Each listed transfer can include the client's original
+/// request, and the page ends once those requests total this many bytes.
 const PAGE_BYTES: usize = 128 << 10;
 /// A coordinator that has not polled for this long loses its share of the transfers.
 const SHARE_TIMEOUT: Nanos = Nanos(3 * Nanos::SECOND.0);

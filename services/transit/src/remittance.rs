@@ -41,7 +41,8 @@ pub struct Remittance {
     pub participant: ParticipantId,
     /// The sending participant's id for the transfer.
     pub id: ClOrdId,
-    /// The debit account. Empty if the web node lacks the request; see [`Self::is_whole`].
+    /// The debit account. Empty if the web node that listed the transfer did not have the full request; see
+    /// [`Self::is_whole`].
     pub from_account: AccountName,
     /// The credit account in the other cluster.
     pub to_account: AccountName,
@@ -49,20 +50,22 @@ pub struct Remittance {
     pub amount: Amount,
     /// The currency.
     pub currency: CurrencyCode,
-    /// The client's code.
+    /// The numeric transfer code that the client supplied.
     pub code: u16,
     /// The client's reference.
     pub reference: [u8; 16],
     /// For money forwarded from an account that moved to another cluster, the request that credited that
     /// account.
     pub origin: Option<Origin>,
-    /// The client's request as one encoded operation. Empty if a repair cannot rebook it on its own, or if
-    /// the other fields already describe it fully.
+    /// The client's request, encoded as one ledger operation, so that a repair can book it again if the
+    /// sending cluster loses it. Empty if the request cannot be rebooked by itself, or if the other fields
+    /// already describe it fully.
     pub original: Vec<u8>,
 }
 
-/// The first byte of a credit's `Carried` attachment. The attachment is persisted in logs, so a new layout
-/// needs a new value.
+/// The first byte of a credit's `Carried` attachment, the optional field in which the credit carries the
+/// sending cluster's original request. The attachment is persisted in logs, so a new layout needs a new
+/// value.
 const CREDIT: u8 = 1;
 /// The first byte of the `Carried` attachment when a repair returns money to the payer.
 const RETURN: u8 = 2;
@@ -86,8 +89,9 @@ struct Head {
 }
 
 impl Remittance {
-    /// Completes a remittance built from a `MoneySent` event with that event's attachments. If the event is a
-    /// debit booked by a repair, returns the transfer that the debit settles instead, together with `true`.
+    /// Fills in `origin` and `original` from the attachments (optional fields) of the `MoneySent` event from
+    /// which this value was built, and returns it with `false`. If that event is a debit that a repair booked
+    /// to settle a lost transfer, returns the lost transfer instead, with `true`.
     #[must_use]
     pub fn with_attachments(self, attachments: Attachments<'_>) -> (Self, bool) {
         let origin = attachments.value::<Origin>().filter(|origin| origin.step != ForwardStep::Sent);
@@ -98,11 +102,12 @@ impl Remittance {
         (Self { origin, original, ..self }, false)
     }
 
-    /// Given the attachments of a repair's debit or return, returns the transfer that it settles.
+    /// When a repair books a debit or returns money to a payer, it attaches the transfer that this settles.
+    /// Reads that transfer from `attachments`, or returns `None` if they are not from such an operation.
     #[must_use]
     pub fn settled_by(attachments: Attachments<'_>) -> Option<Self> {
-        // Trust `Carried` only together with `Rebook`. Any client can attach the former, but only a repair
-        // can attach the latter.
+        // Any client can add a `Carried` attachment, so trust it only if there is also a `Rebook` attachment,
+        // which only a repair can add.
         attachments.value::<Rebook>()?;
         attachments.get(AttachmentKind::Carried).and_then(Self::read).map(|(settled, _)| settled)
     }
@@ -222,8 +227,9 @@ fn bookable(original: &[u8]) -> Option<Vec<u8>> {
         attachments.add_bytes(kind, operation.attachments.get(kind).unwrap_or_default());
     }
     let is_plain_remit = matches!(operation.action, Action::Remit(_)) && attachments.get().is_empty();
-    // Exclude credits from a third cluster. Only the repair with that cluster may rebook them, because only
-    // it knows whether the matching debit exists.
+    // If the payer is a transit account, the operation credited money that arrived from a third cluster.
+    // Exclude it: only a repair between this cluster and that one may rebook it, because only that repair
+    // knows whether the matching debit exists.
     let is_credit = payer_of(&operation)?.cluster().is_some();
     let mut bytes = Vec::new();
     Operation::new(operation.action, attachments.get()).write(&mut bytes);

@@ -189,7 +189,8 @@ pub trait Ledger {
     fn coordinators(&self) -> ParticipantId;
     /// The id of this cluster's current history, which changes with every failover or restore.
     fn history(&self) -> Token;
-    /// Whether the engines accept strings as references.
+    /// Whether the engines accept a transfer's client reference as a string, in addition to its fixed 16-byte
+    /// form.
     fn has_text_references(&self) -> bool {
         false
     }
@@ -210,7 +211,8 @@ pub struct UsedId {
     pub refusal: Option<RejectReason>,
     /// The fingerprint of that request's operation. `None` if it predates rules version 6.
     pub fingerprint: Option<u64>,
-    /// The resulting entry, if that request was a transfer out of the transit account.
+    /// The resulting credit or return, if the request that consumed the key was a transfer out of the transit
+    /// account.
     pub entry: Option<Entry>,
 }
 
@@ -420,9 +422,10 @@ impl Instruction {
             }
             (Step::Cancel { .. }, None, Some(entry)) => Outcome::Executed(Box::new(entry)),
             (Step::Cancel { .. }, ..) => Outcome::IdTaken,
-            // A credit from before rules version 6 has no fingerprint, so the next arm reports it as
-            // rejected. The coordinator then sends a cancel, whose response lets it compare the executed
-            // credit.
+            // The credit is done if its id was consumed by an identical request. A request from before rules
+            // version 6 has no fingerprint to compare, so the next arm reports the credit as rejected. The
+            // coordinator then sends a cancel, whose response describes the executed credit for the
+            // coordinator to compare.
             (Step::Credit { .. }, None, _) if fingerprint.is_some() && is_same => Outcome::Done,
             (Step::Credit { .. }, ..) => Outcome::refused(refusal.unwrap_or(RejectReason::IdReused)),
             (_, None, _) if is_same => Outcome::Done,

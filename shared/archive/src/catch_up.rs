@@ -24,7 +24,8 @@ use wire::{Nanos, Position, Seq};
 /// A node that is missing more committed frames than this fetches them in bulk instead of requesting
 /// retransmission on the live stream.
 const BULK_THRESHOLD_FRAMES: u64 = 16_384;
-/// The most actions that a node carries out in one duty cycle.
+/// The maximum number of catch-up actions, such as applying a fetched frame, that a node carries out in one
+/// iteration of its event loop.
 pub const MAX_ACTIONS_PER_CYCLE: usize = 4_096;
 /// How often to poll the history source while it has no data ready.
 const POLL_INTERVAL: Nanos = Nanos::from_micros(500);
@@ -52,7 +53,8 @@ pub struct Progress<'a> {
     pub next: Seq,
     /// What the node already has before `next`.
     pub held: Held<'a>,
-    /// The last position that may be fetched: committed, or the end of the log that an epoch adopts.
+    /// The last position that may be fetched. This is the commit position or, during a leader change, the end
+    /// of the log that the new leader takes over.
     pub target: Position,
     /// When the node began waiting for the retransmission of `next`, if it is waiting.
     pub requested_since: Option<Nanos>,
@@ -69,7 +71,7 @@ impl Progress<'_> {
 /// What a node does next to catch up.
 #[derive(Debug)]
 pub enum Action<'a, S> {
-    /// Subscribe to the stream, from the next frame on.
+    /// Subscribe to the live stream, starting at the next frame that the node needs.
     Subscribe,
     /// Leave the live stream, whose frames are not contiguous with the ones being fetched.
     Unsubscribe,
@@ -82,7 +84,7 @@ pub enum Action<'a, S> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
-    /// No leader is followed.
+    /// The node is not following a leader, so there is nothing to catch up with.
     Idle,
     /// Frames arrive on the live stream.
     Streaming,
@@ -110,7 +112,8 @@ pub struct CatchUp<S = SnapshotMetadata> {
     poll_at: Nanos,
     /// The number of consecutive fetches that delivered nothing. It drives the backoff.
     failed_searches: u32,
-    /// The most recent frame for which the loggers had neither the frame itself nor a later snapshot.
+    /// Set when a fetch finds that no logger has the next frame or a snapshot after it. Holds that frame's
+    /// sequence number.
     missing: Option<Seq>,
 }
 

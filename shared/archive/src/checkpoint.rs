@@ -26,7 +26,7 @@ pub struct CheckpointInfo {
     pub cluster: u64,
     /// The role of the node.
     pub role: Role,
-    /// The version of the state, which the role defines.
+    /// The format version of the serialised state. Each role defines its own versions.
     pub version: u32,
     /// The last event that the state includes.
     pub event: Outbound,

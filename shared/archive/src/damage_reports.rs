@@ -3,7 +3,8 @@
 use journal::{JournalError, Stream};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Reports beyond this limit are dropped. The scrubber finds that damage in its next regular pass.
+/// The maximum number of queued reports of corrupt records. Further reports are dropped, and the scrubber
+/// finds those records in its next regular pass.
 const MAX_REPORTS: usize = 64;
 
 /// A queue of records suspected to be corrupt. Clones share the same queue.

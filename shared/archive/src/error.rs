@@ -72,18 +72,20 @@ pub enum SnapshotFault {
     /// The head's hash does not match.
     #[error("the header is damaged: its hash is wrong")]
     Head,
-    /// A file of the first version, which has no definitions.
+    /// The file has the oldest format, which lacks the section of reference data definitions. Only an engine
+    /// can start from it.
     #[error(
         "the file has version {OLDEST_VERSION}, which holds no definitions: only an engine can begin with it"
     )]
     NoDefinitions,
-    /// The hash of ledger and definitions does not match.
+    /// The hash of the snapshot's metadata sections (stream state and reference data definitions) does not
+    /// match.
     #[error("it is damaged after its header, in ledger or definitions: their hash is wrong")]
     Metadata,
     /// An impossible length, or reserved bytes that are not zero.
     #[error("the header has an impossible length, or bytes where there should be zeros")]
     Field,
-    /// The file's name and its head disagree.
+    /// The sequence number in the file's name differs from the one in its header.
     #[error("the header says that it was taken at {found}, which does not match the file name")]
     Name {
         /// The sequence number in the header.

@@ -115,7 +115,7 @@ impl EventSource for EventFetcher {
         if let Err(error) = &started {
             tracing::warn!(%error, "cannot start the thread that fetches events");
         }
-        // The thread of an earlier request ends, since its receiver is dropped.
+        // Replacing the receiver also cancels any earlier request: its thread exits when its next send fails.
         self.pieces = started.is_ok().then_some(pieces);
         self.events.clear();
         (self.consumed, self.gone) = (0, None);
@@ -166,8 +166,8 @@ fn fetch(loggers: &[Peer], computer: Option<&dyn EventComputer>, from: Outbound,
     }
 }
 
-/// Forwards one logger's events until it reaches the event that was the last synced one at the time of the
-/// call. Returns false if the journal ends before `from`.
+/// Asks one logger for its last synced event, and forwards its events from `from` up to that one. Returns
+/// false if the logger's journal ends before `from`.
 fn fetch_from(logger: Peer, from: Outbound, to: &SyncSender<Piece>) -> Result<bool, ClientError> {
     let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
     let upto = client.last_synced_event()?;

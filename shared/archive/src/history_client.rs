@@ -63,10 +63,10 @@ pub enum ClientError {
         peer: SocketAddr,
         /// The position.
         position: Position,
-        /// What the log holds there.
+        /// A description of what the logger's log contains at that position instead.
         reason: String,
     },
-    /// The received metadata is damaged, or that of another snapshot.
+    /// The received snapshot metadata is damaged, or belongs to a different snapshot than the one requested.
     #[error("what {} sent of snapshot {seq} is invalid: {fault}", display(*.peer))]
     Metadata {
         /// The logger.
@@ -267,9 +267,9 @@ impl HistoryClient {
         }
     }
 
-    /// Fetches the `wanted` reports as whole events, concatenated in order. None of them may be later than
-    /// event `upto`, and each session may appear only once in `wanted`. Returns `None` if the logger's
-    /// journal has not reached `upto`.
+    /// Fetches reports (events addressed to a client session) in the `wanted` ranges, as whole events
+    /// concatenated in order. None of them may be later than event `upto`, and each session may appear only
+    /// once in `wanted`. Returns `None` if the logger's journal has not reached `upto`.
     ///
     /// # Errors
     /// The request failed.
@@ -407,8 +407,9 @@ impl RecordSource for PeerSource {
         let attempt = || Some(connect()?.fetch_intact(stream, numbers.clone()));
         match attempt()? {
             Ok(records) => Some(records),
-            // Retry to detect a logger of an earlier release, which always closes the connection on this
-            // request but answers others. Treat such a logger as having no records.
+            // The failure may be transient, so try once more. A logger of an earlier release does not know
+            // this request and closes the connection every time. If that happens and the logger still answers
+            // a request to list its snapshots, treat it as having no records.
             Err(_) => match attempt()? {
                 Ok(records) => Some(records),
                 Err(ClientError::Io { source, .. }) if source.kind() == io::ErrorKind::UnexpectedEof => {
@@ -428,8 +429,9 @@ pub struct EventStream {
 }
 
 impl EventStream {
-    /// Waits for the next events: whole, back to back, each padded with zeros to a multiple of eight bytes.
-    /// The result is empty if there was none for some tenths of a second. The events are not checked.
+    /// Waits for the next chunk of events. It holds whole events back to back, each padded with zeros to a
+    /// multiple of eight bytes. An empty chunk is a heartbeat, which the logger sends while there are no new
+    /// events. The events are not validated.
     ///
     /// # Errors
     /// The connection ended, or the logger was silent for too long.

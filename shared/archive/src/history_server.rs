@@ -24,15 +24,17 @@ use std::time::Duration;
 use wire::{Epoch, Outbound, Position, Seq};
 use zerocopy::FromBytes;
 
-/// The rejection sent until the event journal is verified. After an operator accepts data loss, the journal
-/// may end with events whose commands are no longer in the log.
+/// The reason given for rejecting requests for events until the logger has verified its event journal against
+/// its log. After an operator accepts data loss, the journal may end with events whose commands are no longer
+/// in the log.
 const UNVERIFIED: &str = "it is not known yet whether all events held here are of the present history";
 const NO_JOURNAL: &str = "this logger keeps no journal of events (`events = false`)";
-/// The highest number of connections.
+/// The maximum number of concurrent connections to one history server.
 pub const MAX_CONNECTIONS: usize = 64;
-/// The highest number of sessions in one request for reports.
+/// The maximum number of client sessions whose missed reports can be fetched in one request.
 pub(crate) const MAX_SESSIONS: usize = 1 << 16;
-/// The maximum number of records in one `Salvage` request.
+/// The maximum number of records in one `Salvage` request, which fetches intact records to repair another
+/// logger's journal.
 pub(crate) const MAX_SALVAGED: u64 = 1 << 20;
 /// How often the listener checks whether it should stop.
 const ACCEPT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -59,7 +61,7 @@ pub struct HistoryServerSettings {
     pub events: Option<PathBuf>,
     /// The epoch in which the event journal was verified against the log.
     pub events_epoch: JournalEpoch,
-    /// The snapshots. Only this process writes there.
+    /// The logger's snapshot directory. No other process may write to it.
     pub store: SnapshotStore,
     /// The number of retained snapshots.
     pub keep: usize,
@@ -380,8 +382,8 @@ impl HistoryServerSettings {
     /// Sends events as they are written, until the connection ends.
     fn follow(&self, connection: &mut Connection, from: Outbound) -> Result<(), MessageError> {
         let Some(events) = &self.events else {
-            // Without a journal, claim that it starts after every event. The follower then tries the next
-            // logger, and can still detect that no logger has the event.
+            // This logger keeps no event journal. Reply as if the journal began after every possible event.
+            // The client then tries the next logger, and can still detect that no logger has the event.
             return write_message(connection, &Reply::Begins(Outbound(u64::MAX)));
         };
         let Some(epoch) = self.events_epoch.epoch() else {
@@ -408,7 +410,8 @@ impl HistoryServerSettings {
                 .next_piece()
                 .inspect_err(|error| self.damage.report_error(Stream::Events, error, from.0))
                 .map_err(io::Error::other)?;
-            // Check the epoch after reading, which proves that the chunk was in the journal during that
+            // The logger may truncate its event journal when a new epoch starts. Check the epoch after
+            // reading the chunk: if it is unchanged, the chunk came from the journal as verified in that
             // epoch.
             if self.events_epoch.epoch() != Some(epoch) {
                 // The journal may have been truncated. Disconnect, so that the client reconnects and finds
@@ -436,7 +439,8 @@ impl HistoryServerSettings {
         }
     }
 
-    /// The metadata of a snapshot, if this log holds its position and `upto`.
+    /// Returns the metadata of snapshot `seq`. Fails unless this logger's log contains both the snapshot's
+    /// position and `upto`, which proves that the snapshot belongs to the history that the client wants.
     fn metadata(&self, seq: Seq, upto: Position) -> Result<Vec<u8>, Reply> {
         let text = |error: SnapshotError| Reply::Refused(error.to_string());
         let at = self.store.head(seq).map_err(text)?.info.position;
@@ -544,12 +548,13 @@ const _: () = assert!(IDLE_TIMEOUT.as_millis() > ACCEPT_TIMEOUT.as_millis());
 pub struct JournalEpoch(Arc<AtomicU32>);
 
 impl JournalEpoch {
-    /// Sets the epoch; `None` while the journal is not checked.
+    /// Records the epoch in which the event journal was verified. Pass `None` while it is unverified, which
+    /// stops the server from sending events.
     pub fn set(&self, epoch: Option<Epoch>) {
         self.0.store(epoch.unwrap_or_default().0, Ordering::Release);
     }
 
-    /// The epoch that was set last.
+    /// The epoch in which the event journal was verified, or `None` while it is unverified.
     #[must_use]
     pub fn epoch(&self) -> Option<Epoch> {
         let epoch = Epoch(self.0.load(Ordering::Acquire));

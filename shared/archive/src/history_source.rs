@@ -62,7 +62,8 @@ pub trait HistorySource<B = SnapshotMetadata>: Debug + Send {
     /// Consumes the frame that `poll` last returned.
     fn advance(&mut self);
 
-    /// A fatal error that must stop the node: the snapshot was written under a different configuration.
+    /// Returns the error message if a fetched snapshot was written under a different configuration. That is
+    /// fatal: the node must stop.
     fn refusal(&self) -> Option<&str> {
         None
     }
@@ -158,8 +159,8 @@ impl MetadataLoader {
     }
 }
 
-/// The loggers that accept a connection, in their order. They are tried in parallel, so that all unreachable
-/// ones together cost one timeout.
+/// Returns the loggers that accept a connection, in their original order. They are tried in parallel, so that
+/// the call waits for at most one connect timeout, however many are unreachable.
 fn reachable_loggers(loggers: &[Peer]) -> Vec<Peer> {
     let is_reachable = |logger: &Peer| match HistoryClient::connect(*logger, CONNECT_TIMEOUT) {
         Ok(_) => true,

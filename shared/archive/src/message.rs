@@ -32,7 +32,8 @@ pub(crate) enum Request {
     /// Fetches the reports of `count` sessions, none later than event `upto`. The request is followed by
     /// `count` [`PackedReportRange`]s.
     Reports { upto: Outbound, count: u32 },
-    /// Fetches the metadata of a snapshot, if the log holds its position and `upto`.
+    /// Fetches the metadata of snapshot `seq`. The logger serves it only if its log contains both the
+    /// snapshot's position and `upto`.
     Beginning { seq: Seq, upto: Position },
     /// Fetches all events from this one on, until the connection ends.
     Follow { from: Outbound },
@@ -64,8 +65,8 @@ pub(crate) enum Reply {
     Refused(String),
     /// The log does not contain this position. The string describes what it contains instead.
     NotHeld(Position, String),
-    /// Events follow until the connection ends. Each piece is a length of four bytes and whole events. An
-    /// empty piece means that there was no event for a while.
+    /// Events follow until the connection ends. They come in chunks, each a four-byte length followed by
+    /// whole events. An empty chunk is a heartbeat, sent when there has been no new event for a while.
     Following,
     /// The event journal starts at this event, which is later than the requested one.
     Begins(Outbound),

@@ -37,7 +37,7 @@ pub struct SnapshotInfo {
     pub timestamp: Nanos,
     /// The number of the next event.
     pub outbound: Outbound,
-    /// The running digest at the position.
+    /// The engine's running digest at `position`. Engines compare such digests to detect divergence.
     pub digest: Digest,
 }
 
@@ -50,17 +50,18 @@ pub struct SnapshotHead {
     pub info: SnapshotInfo,
     /// XXH3-64 of the state.
     pub state_digest: Digest,
-    /// Uncompressed bytes of the ledger.
+    /// The uncompressed size in bytes of the "ledger" section, which holds the sequencer's stream state.
     pub ledger_bytes: u64,
-    /// Uncompressed bytes of the definitions; 0 in version 1.
+    /// The uncompressed size in bytes of the definitions section (reference data); 0 in format version 1.
     pub definitions_bytes: u64,
-    /// Uncompressed bytes of the state.
+    /// The uncompressed size in bytes of the engine's state.
     pub state_bytes: u64,
-    /// Compressed bytes of the ledger.
+    /// The compressed size in bytes of the "ledger" section, which holds the sequencer's stream state.
     pub ledger_len: u64,
-    /// Compressed bytes of the definitions; 0 in version 1, which has no such section.
+    /// The compressed size in bytes of the definitions section (reference data); 0 in format version 1, which
+    /// has no such section.
     pub definitions_len: u64,
-    /// Compressed bytes of the state.
+    /// The compressed size in bytes of the engine's state.
     pub state_len: u64,
     /// BLAKE3 of everything after the header.
     pub body_hash: [u8; 32],
@@ -112,13 +113,15 @@ impl SnapshotHead {
         self.metadata_len() + self.state_len
     }
 
-    /// The length of the metadata in bytes: head, ledger and definitions.
+    /// The length in bytes of everything before the engine's state: the header, the sequencer's stream state
+    /// ("ledger") and the reference data ("definitions").
     #[must_use]
     pub fn metadata_len(&self) -> u64 {
         HEAD_LEN as u64 + self.ledger_len + self.definitions_len
     }
 
-    /// Whether the file has definitions. Nodes other than engines need them.
+    /// Whether the file has a definitions section (reference data). Without it, only an engine can start from
+    /// the snapshot.
     #[must_use]
     pub fn has_definitions(&self) -> bool {
         self.version > OLDEST_VERSION

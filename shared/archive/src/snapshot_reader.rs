@@ -13,8 +13,9 @@ use zstd::stream::read::Decoder;
 /// The buffer size for reading and hashing, in bytes.
 const BLOCK_LEN: usize = 1 << 16;
 
-/// The part of a snapshot before its state: head, ledger and definitions. Sequencers and gateways begin with
-/// it.
+/// Everything in a snapshot before the engine's state: the header, the sequencer's stream state (`ledger`)
+/// and the reference data (`definitions`). Sequencers and gateways need only this part to start from a
+/// snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotMetadata {
     head: SnapshotHead,
@@ -44,14 +45,14 @@ impl SnapshotMetadata {
         &self.ledger
     }
 
-    /// The definitions, for a gateway.
+    /// The encoded reference data from which a gateway starts.
     #[must_use]
     pub fn definitions(&self) -> &[u8] {
         &self.definitions
     }
 }
 
-/// Reads a snapshot. Its metadata is checked already; the state is read on demand.
+/// An open snapshot whose metadata has been read and checked. The engine's state is read on demand.
 pub struct SnapshotReader<R> {
     front: SnapshotMetadata,
     body: Hashed<R>,
@@ -91,14 +92,14 @@ impl<R: Read> SnapshotReader<R> {
         &self.front.ledger
     }
 
-    /// The definitions, for a gateway; empty in version 1.
+    /// The encoded reference data from which a gateway starts. Empty in format version 1.
     #[must_use]
     pub fn definitions(&self) -> &[u8] {
         &self.front.definitions
     }
 
-    /// The state, for an engine. The reader returns an error at its end if anything in the file is damaged;
-    /// see also [`StateReader::finish`].
+    /// Returns a reader of the engine's uncompressed state. If anything in the file is damaged, reading fails
+    /// at the end of the state at the latest; see also [`StateReader::finish`].
     pub fn state(self) -> Result<StateReader<R>, SnapshotFault> {
         let left = self.front.head.state_len;
         let decoder = Decoder::with_buffer(BufReader::with_capacity(BLOCK_LEN, self.body.take(left)))?;
@@ -134,7 +135,8 @@ pub struct StateReader<R: Read> {
 
 type Packed<R> = BufReader<Take<Hashed<R>>>;
 
-/// Counts and hashes the state. The last bytes are only returned if the whole file is valid.
+/// Decompresses the engine's state while counting and hashing its bytes. The read that would return the last
+/// bytes fails unless the whole file is valid.
 struct CheckedDecoder<R: Read> {
     need: SnapshotHead,
     /// `None` after the end or an error.

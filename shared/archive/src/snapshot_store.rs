@@ -21,7 +21,8 @@ pub struct SnapshotStore {
 
 impl SnapshotStore {
     /// Creates the directory if it is missing, and removes incomplete files of an earlier process. Only one
-    /// process may write to a directory, and opens it once.
+    /// process may write to a directory, and it must call this only once, since a second call would delete
+    /// files that are still being written.
     pub fn open(dir: &Path) -> Result<Self, SnapshotError> {
         std::fs::create_dir_all(dir).map_err(io_at("create the directory", dir))?;
         let store = Self::open_read_only(dir);
@@ -173,8 +174,8 @@ impl SnapshotStore {
         Ok(bytes)
     }
 
-    /// Creates a temporary snapshot file and writes its ledger and definitions sections. The caller writes
-    /// the state to the returned draft.
+    /// Creates a temporary snapshot file, and writes the sequencer's stream state (`ledger`) and the
+    /// reference data (`definitions`) to it. The caller writes the engine's state to the returned draft.
     pub fn begin(
         &self,
         about: SnapshotInfo,
@@ -332,7 +333,8 @@ impl SnapshotUpload {
         self.publish_with(ThrottledWriter::new(io::sink()))
     }
 
-    /// Checks the file; its uncompressed state is written to `to`.
+    /// Verifies, syncs and publishes the received file. Verification decompresses the engine's state into
+    /// `to`, which lets the caller throttle it.
     fn publish_with(self, to: impl Write) -> Result<SnapshotHead, SnapshotError> {
         let Self { aside, seq, length, have } = self;
         if have < length {

@@ -62,7 +62,8 @@ impl<W: Write> Write for HashedEncoder<W> {
 }
 
 impl<W: Write + Seek> SnapshotFileWriter<W> {
-    /// Reserves the head, and writes the ledger and the definitions.
+    /// Leaves space for the header, and writes the sequencer's stream state (`ledger`) and the reference data
+    /// (`definitions`).
     pub fn begin(mut to: W, about: SnapshotInfo, ledger: &[u8], definitions: &[u8]) -> io::Result<Self> {
         to.write_all(&[0; HEAD_LEN])?;
         let mut to = Hashed { to, hash: blake3::Hasher::new(), len: 0 };

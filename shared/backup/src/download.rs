@@ -20,10 +20,11 @@ const FOLDER: &str = "restore-download";
 /// can skip it.
 const SOURCES: &str = "sources";
 
-/// The folder and name in the bucket of each deferred file, by its local path.
+/// The files that are downloaded only on demand. Maps each one's local path to its folder and name in the
+/// bucket.
 type Deferred = BTreeMap<PathBuf, (&'static str, String)>;
 
-/// A deferred file could not be fetched, which does not mean that the backup is damaged.
+/// An on-demand download of a backup file failed. This does not mean that the backup is damaged.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}. Check the bucket and the free disk space (a check uses TMPDIR), and run the command again")]
 pub struct FetchError(String);
@@ -33,7 +34,8 @@ pub struct Download {
     place: Box<dyn Place>,
     path: PathBuf,
     deferred: Deferred,
-    /// Whether a fetch has failed. A directory that is not temporary is then kept for the next attempt.
+    /// Whether an on-demand download has failed. If so, the directory is not deleted on drop (unless it is a
+    /// temporary one), so that the next attempt can reuse the files in it.
     is_interrupted: Cell<bool>,
     _lock: Option<File>,
     _temporary: Option<tempfile::TempDir>,
@@ -95,12 +97,13 @@ impl Download {
         &self.path
     }
 
-    /// The local paths of the deferred files, ascending.
+    /// The local paths, in ascending order, of the files that are downloaded only on demand, by `fetch`.
     pub fn deferred(&self) -> impl Iterator<Item = &Path> {
         self.deferred.keys().map(PathBuf::as_path)
     }
 
-    /// Fetches the file that belongs at `path`. Returns `None` if it is not deferred.
+    /// Downloads the backup file whose local path is `path`. Returns `None` if it is not one of the files
+    /// that are downloaded on demand.
     ///
     /// # Errors
     /// The bucket cannot be read, or the disk is full.
@@ -133,7 +136,7 @@ impl Drop for Download {
     }
 }
 
-/// Keeps a deferred file on the local disk until it is dropped.
+/// A guard for a backup file that was downloaded on demand. Dropping it deletes the local copy.
 #[derive(Debug)]
 pub struct FetchedFile(PathBuf);
 
@@ -144,8 +147,9 @@ impl Drop for FetchedFile {
     }
 }
 
-/// Creates the local directory `to` for a folder, downloads its seals and extent, and lists its other files.
-/// Local files that the bucket does not have are removed.
+/// Creates the local directory `to` for one folder of the backup, downloads the folder's seals file (segment
+/// hashes) and extent file (range of record numbers), and returns a list of its other files. Local files that
+/// the bucket does not have are removed.
 fn prepare(place: &dyn Place, url: &str, folder: &str, to: &Path) -> anyhow::Result<Vec<StoredFile>> {
     let listed = place.list(folder)?;
     ensure!(folder != LOG || !listed.is_empty(), "{url} has no backup");

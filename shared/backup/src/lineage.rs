@@ -9,14 +9,15 @@ use wire::{Epoch, NodeId, Position};
 
 const FILE: &str = "lineage";
 
-/// The origin of a control log that began with a restore.
+/// Identifies the restore with which the supervisors' current control (Raft) log began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
     /// The last restored frame. The frame after it marks the restore.
     pub restored: Position,
     /// The supervisor that bootstraps the new control log.
     pub founder: NodeId,
-    /// The epoch of the restore on the founder's host, which tells two restores of the same history apart.
+    /// The epoch that the restore began on the host of `founder`. It distinguishes two restores of the same
+    /// history.
     pub epoch: Epoch,
 }
 
@@ -36,7 +37,8 @@ impl Lineage {
         atomic_file::replace(&directory.join(FILE), &aside, &bytes)
     }
 
-    /// The lineage in the directory of a control log; `None` if that log did not begin with a restore.
+    /// Reads the lineage file from the directory of a supervisor's control (Raft) log. Returns `None` if
+    /// there is no such file, which means that the log did not begin with a restore.
     ///
     /// # Errors
     /// The file cannot be read, or is damaged.

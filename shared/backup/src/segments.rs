@@ -52,7 +52,8 @@ pub(super) struct SegmentWriter<'a> {
     scratch: &'a Path,
     /// The header for the next segment. Its `segment_len` is the maximum segment size.
     header: Header,
-    /// The seals of all stored segments. As in every journal, the seals file omits the last segment.
+    /// The seals (chained hashes) of all stored segments, including the last. The stored seals file omits the
+    /// last segment's seal, as it does in every journal.
     seals: Vec<Seal>,
     records: Vec<u8>,
     hasher: SegmentHasher,
@@ -186,7 +187,8 @@ impl<'a> SegmentWriter<'a> {
         Ok(())
     }
 
-    /// Stores what was appended, and then the extent.
+    /// Uploads the buffered records as a segment, and then updates the extent file, which records the range
+    /// of record numbers in the backup.
     pub(super) fn flush(&mut self) -> anyhow::Result<()> {
         self.store_segment()?;
         let Some(first) =

@@ -26,7 +26,7 @@ const MAX_EMPTY_PIECES: usize = 50;
 pub struct Taken {
     /// The name of the logger that supplied the data.
     logger: String,
-    /// The last frame before and after the run.
+    /// The number of the backup's last frame before this run, and after it.
     frames: (Seq, Seq),
     last_event: Seq,
     snapshot: Option<Seq>,
@@ -119,8 +119,9 @@ impl Offer {
     fn of(logger: Peer) -> anyhow::Result<Self> {
         let mut client = HistoryClient::connect(logger, CONNECT_TIMEOUT)?;
         let snapshots = client.list_snapshots()?;
-        // Request an impossibly late event, because the rejection names the last stored event even if it is
-        // not synced yet. Using the last synced event would make the backup stale on a slow disk.
+        // Find the logger's last event by requesting one that cannot exist: the rejection names the last
+        // stored event, even if it is not synced yet. Asking for the last synced event instead would leave
+        // the backup behind when the logger's disk is slow.
         let last_event =
             match HistoryClient::connect(logger, CONNECT_TIMEOUT)?.follow_events(Outbound(u64::MAX)) {
                 Err(ClientError::EventsEnd { last, .. }) => last,

@@ -7,7 +7,9 @@ use std::path::Path;
 
 const FILE: &str = "accepted-loss";
 
-/// An operator's permission for a supervisor with a new store to vote after hearing from a bare majority.
+/// A supervisor that starts with an empty Raft store normally waits for its peers before it votes. A waiver
+/// is an operator's permission to vote after hearing from only a bare majority, for when a peer is
+/// permanently lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiver {
     /// Who accepted the loss, and why.

@@ -23,7 +23,7 @@ pub enum Scan {
     },
     /// Not a message: drop `skip` (at least 1) bytes and scan again.
     Garbled {
-        /// Bytes up to the next possible start.
+        /// The number of bytes to drop to reach the next possible start of a message.
         skip: usize,
         /// Why the bytes are not a valid message.
         reason: Garbled,
@@ -58,8 +58,8 @@ pub enum Garbled {
 ///
 /// Repeated calls on the remaining bytes take linear time in total, and find the same messages however the
 /// stream was split. If a garbled message has a plausible BodyLength(9), scanning resumes after that length.
-/// The bytes before count as part of the garbled message (FIX acceptance test 2m), and later messages are
-/// still found.
+/// Everything within that length is discarded with the garbled message, as FIX acceptance test 2m expects,
+/// and later messages are still found.
 pub fn scan(bytes: &[u8], max_len: usize) -> Scan {
     let head = &bytes[..bytes.len().min(START.len())];
     if !START.starts_with(head) {
@@ -109,7 +109,8 @@ pub fn scan(bytes: &[u8], max_len: usize) -> Scan {
     Scan::Message { len }
 }
 
-/// The length of the message at the start of `bytes` by its BodyLength(9), from `8=` to its last SOH.
+/// The total length, from `8=` to the last SOH, that the message at the start of `bytes` has according to its
+/// BodyLength(9).
 pub(crate) fn announced_len(bytes: &[u8]) -> Option<usize> {
     let begin_end = bytes.iter().take(BEGIN_STRING_LIMIT).position(|b| *b == SOH)?;
     let (body_at, body_len) = body_length(bytes, begin_end + 1).ok()??;
@@ -122,7 +123,8 @@ pub fn check_sum(bytes: &[u8]) -> u8 {
     bytes.iter().fold(0u8, |sum, b| sum.wrapping_add(*b))
 }
 
-/// Parses `9=digits SOH` at `at`: the offset of the body and its length. `None`: more bytes are needed.
+/// Parses the BodyLength(9) field at offset `at`. Returns the body's offset and length, or `None` if more
+/// bytes are needed.
 fn body_length(bytes: &[u8], at: usize) -> Result<Option<(usize, usize)>, ()> {
     let rest = &bytes[at..];
     if !b"9=".starts_with(&rest[..rest.len().min(2)]) {
@@ -140,7 +142,8 @@ fn body_length(bytes: &[u8], at: usize) -> Result<Option<(usize, usize)>, ()> {
     Ok(None)
 }
 
-/// Returns [`Scan::Garbled`] with the distance to the next possible start at or after `from`.
+/// Returns a [`Scan::Garbled`] that skips to the next place, at or after offset `from`, where a message could
+/// start.
 fn garbled(bytes: &[u8], from: usize, reason: Garbled) -> Scan {
     let mut at = from;
     while at < bytes.len() {

@@ -32,11 +32,12 @@ pub trait Outbox: Default {
     /// Writes the body of message `seq`, for which [`Outbox::head`] is `Some`.
     fn write_body(&self, seq: u64, fields: &mut Fields<'_>);
 
-    /// Removes all messages: the sequence numbers were reset.
+    /// Removes all messages. Called when the sequence numbers are reset.
     fn clear(&mut self);
 
-    /// The sequence number below which messages have been evicted, if the driver can rebuild them. The
-    /// session requests those with [`crate::Output::RecallRequested`]. By default they are gap-filled.
+    /// The sequence number below which messages have been evicted, if the code that drives the session can
+    /// rebuild them for a resend. The session then asks for them with [`crate::Output::RecallRequested`]. The
+    /// default is `None`, with which evicted messages are gap-filled.
     fn evicted_below(&self) -> Option<u64> {
         None
     }
@@ -63,7 +64,8 @@ impl MsgType {
 struct Entry {
     seq: u64,
     sending_time: Nanos,
-    /// The offset of its body, counted over all bytes that were kept since the last [`Outbox::clear`].
+    /// The offset of this message's body, counting all bytes stored (including evicted ones) since the last
+    /// [`Outbox::clear`].
     at: u64,
     len: u32,
     msg_type: MsgType,
@@ -188,7 +190,7 @@ impl Outbox for MemoryOutbox {
         let (Some(entry), Some(first)) = (self.entry(seq), self.entries.front()) else { return };
         let from = (entry.at - first.at) as usize;
         let to = from + entry.len as usize;
-        // The bytes of a `VecDeque` lie in two slices, and the body in one or both.
+        // The ring buffer exposes its contents as two slices, and the message's body may span both.
         let (front, back) = self.bytes.as_slices();
         let border = front.len();
         fields.part(&front[from.min(border)..to.min(border)]);

@@ -90,9 +90,9 @@ const IDLE_BUFFER_BYTES: usize = 256;
 pub struct Session<O> {
     core: Core<O>,
     receive_buffer: ReceiveBuffer,
-    /// The bytes of the last `Transmit`.
+    /// Holds the bytes that the most recent `Output::Transmit` borrows.
     transmitted: Scratch<Vec<u8>>,
-    /// Whether the current message is an application message that the driver can reject.
+    /// Whether the last poll returned an application message, which the caller may still reject.
     has_application_message: bool,
 }
 
@@ -194,8 +194,9 @@ impl<O: Outbox> Session<O> {
         self.core.first_own_seq = next_out;
     }
 
-    /// Sends a ResendRequest for the last `count` messages that the previous owner received before the
-    /// takeover. They arrive as application messages with PossDupFlag(43)=Y, before newer ones.
+    /// After this process has taken the session over from another, sends a ResendRequest for the last `count`
+    /// messages that the other process received. They arrive as application messages with PossDupFlag(43)=Y,
+    /// before newer ones.
     ///
     /// This works once per takeover, and only while logged on. Some peers do not expect a ResendRequest when
     /// there is no gap.
@@ -204,8 +205,8 @@ impl<O: Outbox> Session<O> {
         self.core.request_resend(count);
     }
 
-    /// Sets whether the next messages carry PossResend(97)=Y: they may have been sent before under other
-    /// numbers.
+    /// Sets whether subsequent messages carry PossResend(97)=Y, which warns the peer that their content may
+    /// have been sent before under other sequence numbers.
     pub fn set_possible_resend(&mut self, possible: bool) {
         self.core.possible_resend = possible;
     }
@@ -231,13 +232,14 @@ impl<O: Outbox> Session<O> {
         self.core.awaits_recall
     }
 
-    /// Whether a resend in pieces is under way: [`Session::go_on_resending`] sends the next piece. Until it
-    /// is done, new application messages wait in the outbox.
+    /// Whether a resend is being sent in chunks and has not finished. [`Session::go_on_resending`] sends the
+    /// next chunk. Until the resend is complete, new application messages wait in the outbox.
     pub fn is_resending(&self) -> bool {
         self.core.resending.is_some()
     }
 
-    /// The number of messages that wait in the outbox until the resend that is under way reaches them.
+    /// The number of outbound sequence numbers from the position of the resend in progress to the newest
+    /// message, or 0 if no resend is in progress.
     pub fn resend_backlog(&self) -> usize {
         let next = self.core.resending.map_or(self.core.next_out, |range| range.from);
         usize::try_from(self.core.next_out.saturating_sub(next)).unwrap_or(usize::MAX)
@@ -250,7 +252,7 @@ impl<O: Outbox> Session<O> {
         self.core.explains_rejections = explains;
     }
 
-    /// Sends the next piece of a resend (see [`Config::resends_in_pieces`]).
+    /// Sends the next chunk of the resend in progress (see [`Config::resends_in_pieces`]).
     pub fn go_on_resending(&mut self, now: Nanos) {
         self.set_now(now);
         self.core.resend_piece(resend::RESEND_PIECE_BYTES);
@@ -266,8 +268,8 @@ impl<O: Outbox> Session<O> {
         self.connect(now, reset);
     }
 
-    /// As [`Session::connected`]. An initiator resets both sequence numbers with its Logon
-    /// (ResetSeqNumFlag(141)=Y).
+    /// Starts a new connection like [`Session::connected`], but an initiator always resets both sequence
+    /// numbers with its Logon (ResetSeqNumFlag(141)=Y).
     pub fn connected_with_reset(&mut self, now: Nanos) {
         self.connect(now, true);
     }
@@ -340,9 +342,9 @@ impl<O: Outbox> Session<O> {
         self.core.next_deadline()
     }
 
-    /// Sends an application message: `body` writes the fields after the header. Returns its MsgSeqNum(34).
-    /// While the session is not logged on, the message is only kept. The peer gets it after the next Logon,
-    /// unless that resets the numbers.
+    /// Sends an application message: `body` writes the fields after the header. Returns its MsgSeqNum(34). If
+    /// the session is not logged on, the message is stored in the outbox but not transmitted. The peer
+    /// receives it after the next Logon, unless that Logon resets the sequence numbers.
     pub fn send(&mut self, now: Nanos, msg_type: &str, body: impl FnOnce(&mut Fields<'_>)) -> u64 {
         self.set_now(now);
         self.core.send_application(msg_type, body)
@@ -354,8 +356,8 @@ impl<O: Outbox> Session<O> {
         self.core.on_accepted()
     }
 
-    /// Acceptor: refuses the Logon. With a text the peer gets a Logout, without one it is disconnected at
-    /// once.
+    /// For an acceptor: rejects the pending Logon. If `text` is given, the peer receives it in a Logout.
+    /// Otherwise the peer is disconnected without a message.
     pub fn refuse_logon(
         &mut self,
         now: Nanos,
@@ -403,7 +405,8 @@ impl<O: Outbox> Session<O> {
         }
     }
 
-    /// Answers the current application message with a session Reject(3). Returns false if there is none.
+    /// Rejects the application message that was just polled with a session-level Reject(3). Returns false if
+    /// there is no such message.
     pub fn reject_current(&mut self, now: Nanos, error: &FieldError) -> bool {
         self.set_now(now);
         self.reject_current_with(|core, message| core.reject_field(message, error))
@@ -422,8 +425,9 @@ impl<O: Outbox> Session<O> {
         })
     }
 
-    /// Answers the current application message with a BusinessMessageReject(j): BusinessRejectReason(380),
-    /// and BusinessRejectRefID(379) unless `ref_id` is empty. Returns false if there is none.
+    /// Rejects the application message that was just polled with a BusinessMessageReject(j). `reason` becomes
+    /// BusinessRejectReason(380), and a non-empty `ref_id` becomes BusinessRejectRefID(379). Returns false if
+    /// there is no such message.
     pub fn business_reject_current(
         &mut self,
         now: Nanos,
@@ -437,8 +441,8 @@ impl<O: Outbox> Session<O> {
         })
     }
 
-    /// Answers the current application message with a BusinessMessageReject(j): its MsgType(35) is not
-    /// supported (380=3). Returns false if there is none.
+    /// Rejects the application message that was just polled as an unsupported message type, using a
+    /// BusinessMessageReject(j) with 380=3. Returns false if there is no such message.
     pub fn unsupported_current(&mut self, now: Nanos) -> bool {
         self.set_now(now);
         self.reject_current_with(|core, message| {
@@ -483,8 +487,8 @@ impl<O: Outbox> Session<O> {
         self.core.state != State::Disconnected
     }
 
-    /// The bytes that the session buffers: unread ones, messages behind a gap, and bytes to be transmitted.
-    /// Messages kept for resends are in the [`Outbox`] and do not count.
+    /// The number of bytes that the session has buffered: unread input, messages queued after a sequence gap,
+    /// and output not yet transmitted. Messages kept for resends are in the [`Outbox`] and do not count.
     pub fn buffered_bytes(&self) -> usize {
         self.receive_buffer.unread() + self.core.gap.bytes() + self.core.out.len()
     }
@@ -515,7 +519,8 @@ impl<O: Outbox> Session<O> {
         Output::Transmit(&self.transmitted.0)
     }
 
-    /// The next output; `None` if there is nothing to do. The call ends the borrow of the last output.
+    /// Processes buffered input and returns the next thing for the caller to do, or `None` if there is
+    /// nothing. Each call invalidates the previous output, which borrows from the session.
     pub fn poll_output(&mut self) -> Option<Output<'_>> {
         self.receive_buffer.release();
         self.has_application_message = false;
@@ -551,7 +556,8 @@ impl<O: Outbox> Session<O> {
                     None => continue,
                 }
             } else {
-                // An oversized first message is refused at once: no Logon is that long.
+                // An oversized message is normally skipped to its end and then rejected. A connection's first
+                // message is not worth skipping, because no valid Logon is that long.
                 let skips = !matches!(self.core.state, State::AwaitingLogon { .. });
                 match self.receive_buffer.next(self.core.config.max_message, skips) {
                     None => break,
@@ -605,7 +611,7 @@ impl<O: Outbox> Session<O> {
         Some(result)
     }
 
-    /// The output for this outcome of the current message.
+    /// Converts the result of handling the current inbound message into the `Output` for the caller.
     fn output_of(&mut self, outcome: MessageOutcome) -> Option<Output<'_>> {
         self.has_application_message = outcome == MessageOutcome::Application;
         let message = self.receive_buffer.message()?;

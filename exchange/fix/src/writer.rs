@@ -54,11 +54,11 @@ impl Writer {
     }
 }
 
-/// A placeholder for BodyLength(9), filled in once the body is written. It has three digits, as reports need.
-/// For any other length, the body has to be shifted.
+/// A placeholder for BodyLength(9), filled in once the body is written. It has three digits, which fits a
+/// typical report. If the actual length has more or fewer digits, the body has to be shifted.
 const LENGTH_PLACEHOLDER: &[u8; 6] = b"9=000\x01";
 
-/// Appends one message to `out`, and returns where the bytes that `body` has written are.
+/// Appends one message to `out`. Returns the range of `out` that holds the fields written by `body`.
 pub(crate) fn write_message(
     out: &mut Vec<u8>,
     header: &Header<'_>,

@@ -151,8 +151,8 @@ pub(crate) fn member_name(name: &str) -> String {
     let name = match name {
         // `event` is a keyword in C#.
         "event" => "event_number",
-        // For a field `request`, generators emit a method `requestId`, which clashes with that field of the
-        // same message.
+        // For a field named `request`, SBE code generators emit a method `requestId`. That would clash with
+        // the accessor for the same message's `requestId` field.
         "request" => "request_kind",
         // Generators nest a group's class inside its message's class, so this group cannot share the name of
         // the `Markets` message.

@@ -93,7 +93,7 @@ impl MessageRule {
             || self.group(tag).is_some()
     }
 
-    /// The group with this count field.
+    /// The repeating group whose NumInGroup tag is `count`, if this message type has one.
     fn group(&self, count: u32) -> Option<&Group> {
         self.groups.iter().find(|group| group.count == count)
     }
@@ -240,8 +240,9 @@ impl Dictionary {
         }
     }
 
-    /// Checks the group whose count field has the index `at`: each entry begins with its first field and has
-    /// no field twice, and the count is right. Returns the index after the group.
+    /// Validates the repeating group whose count field is at field index `at`. Each entry must start with the
+    /// group's delimiter field and repeat no field, and the number of entries must match the count. Returns
+    /// the index of the first field after the group.
     fn check_group(&self, message: &Message<'_>, at: usize, group: &Group) -> Result<usize, FieldError> {
         let (_, count) = message.field(at).unwrap_or_default();
         let (mut next, mut entry, mut entries) = (at + 1, at + 1, 0u64);

@@ -108,7 +108,8 @@ impl FieldTable {
     }
 }
 
-/// The tag at `at` (0 if it is invalid), and where its value begins.
+/// Parses the tag of the field at byte offset `at`. Returns the tag (0 if it is invalid) and the offset of
+/// the field's value.
 #[inline(always)]
 fn split_tag(bytes: &[u8], at: usize) -> (u32, usize) {
     let digit = |byte: &u8| u32::from(byte & 0x0F);
@@ -132,7 +133,8 @@ fn split_other_tag(bytes: &[u8], at: usize) -> (u32, usize) {
             _ => break,
         }
     }
-    // The tag is invalid. The value begins after the '=' of the field; without one it is empty.
+    // The tag is invalid. Treat whatever follows the field's '=' as its value, or use an empty value if there
+    // is no '='.
     let end = bytes[at..].iter().position(|b| *b == SOH).map_or(bytes.len(), |n| at + n);
     let value_at = bytes[at..end].iter().position(|b| *b == b'=').map_or(end, |n| at + n + 1);
     (0, value_at)

@@ -8,7 +8,7 @@ use wire::Nanos;
 /// Which side opens the connection and sends the first Logon.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Role {
-    /// Waits for a Logon, and lets its driver decide on it.
+    /// Waits for the peer's Logon, and lets the application accept or reject it.
     Acceptor,
     /// Sends the first Logon.
     Initiator,
@@ -43,7 +43,8 @@ pub struct Config {
     pub gap_timeout: Nanos,
     /// The longest message, in bytes. A longer one is rejected.
     pub max_message: usize,
-    /// Bytes that may wait unread (while the driver decides on a Logon) before the peer is disconnected.
+    /// The maximum bytes of unprocessed input, which accumulates for example while a Logon awaits the
+    /// application's decision. A peer that exceeds it is disconnected.
     pub max_inbox: usize,
     /// The maximum number of out-of-order messages to queue during a sequence gap. Further ones are dropped
     /// and requested again.
@@ -53,14 +54,14 @@ pub struct Config {
     /// Whether every Logon resets both sequence numbers to 1. An initiator sends ResetSeqNumFlag(141)=Y; an
     /// acceptor resets them even if the Logon has no such flag.
     pub reset_on_logon: bool,
-    /// Whether resends are sent in pieces, each when the driver calls [`crate::Session::go_on_resending`].
-    /// Otherwise a resend is sent at once.
+    /// Whether a resend is sent in chunks, with each further chunk triggered by a call to
+    /// [`crate::Session::go_on_resending`]. Otherwise the whole range is resent at once.
     pub resends_in_pieces: bool,
 }
 
 impl Config {
-    /// An acceptor of FIX 4.4 with usual limits. With an empty `target` it accepts every CompID that the
-    /// driver accepts.
+    /// The configuration of a FIX 4.4 acceptor with default limits. If `target` is empty, the session does
+    /// not check the peer's CompID at logon, and leaves that to the application.
     pub fn acceptor(sender: &str, target: &str) -> Config {
         Config {
             role: Role::Acceptor,
@@ -83,7 +84,7 @@ impl Config {
         }
     }
 
-    /// An initiator of FIX 4.4 with usual limits.
+    /// The configuration of a FIX 4.4 initiator with default limits.
     pub fn initiator(sender: &str, target: &str) -> Config {
         Config { role: Role::Initiator, ..Config::acceptor(sender, target) }
     }

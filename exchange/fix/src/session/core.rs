@@ -23,7 +23,8 @@ pub(super) const TRACKED_RESEND_REQUESTS: usize = 4;
 pub(super) struct ResendRange {
     /// The first number.
     pub(super) from: u64,
-    /// The last number; `None`: all messages that are sent before the resend ends.
+    /// The last sequence number to resend. `None` means no upper limit, so the range also covers messages
+    /// sent while the resend is in progress.
     pub(super) through: Option<u64>,
 }
 
@@ -34,19 +35,22 @@ pub(super) enum State {
     Disconnected,
     /// Acceptor: connected, nothing received yet.
     AwaitingLogon { since: Nanos },
-    /// Acceptor: the driver decides on a Logon. Nothing is read until then.
+    /// Acceptor: a Logon has arrived, and the application has yet to accept or reject it. No further input is
+    /// processed until then.
     LogonPending(PendingLogon),
     /// Initiator: our Logon, number `seq`, waits for its answer.
     LogonSent { since: Nanos, seq: u64 },
     /// Logged on.
     Active,
-    /// Our Logout waits for its answer. The driver will get the reason `why`.
+    /// We have sent a Logout and await the peer's reply. `why` is the reason to report when the connection
+    /// closes.
     LogoutSent { since: Nanos, why: DisconnectReason },
     /// The driver is to disconnect once the last bytes are transmitted.
     Closing(DisconnectReason),
 }
 
-/// What a message means for the driver. The driver reads the message itself in the receive buffer.
+/// What the session's caller must be told about an inbound message. The message itself stays in the receive
+/// buffer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum MessageOutcome {
     None,
@@ -76,19 +80,23 @@ pub(super) struct Core<O> {
     pub(super) test_request_sent_at: Option<Nanos>,
     pub(super) gap: Gap,
     pub(super) outbox: O,
-    /// The inbound sequence number expected at the takeover. `request_resend` resets it to 0, so that it runs
-    /// only once.
+    /// The inbound sequence number that was expected when this process took the session over from another.
+    /// `request_resend` sets it to 0, so that it has an effect only once per takeover.
     pub(super) takeover_next_in: u64,
     /// The first number that this process has sent. Messages below it were sent by another process, before
     /// the session was taken over.
     pub(super) first_own_seq: u64,
-    /// A requested range that begins before the outbox does. It waits until the driver supplies messages.
+    /// A range that the peer has asked us to resend, but that starts before the oldest message in the outbox.
+    /// The resend waits until the application has rebuilt the older messages.
     pub(super) recall_range: Option<ResendRange>,
-    /// Whether the resend in progress has paused until the driver supplies more messages.
+    /// Whether the resend in progress is paused until the application supplies more of the messages that the
+    /// outbox lacks.
     pub(super) awaits_recall: bool,
-    /// Whether the driver has yet to be asked for the messages that a resend waits for.
+    /// Whether a resend needs messages that the outbox lacks, and `Output::RecallRequested` has yet to ask
+    /// the application for them.
     pub(super) recall_due: bool,
-    /// The messages that the driver supplied last, kept while they are being resent.
+    /// The messages that the application most recently rebuilt for a resend because the outbox lacks them.
+    /// They are kept while they are being resent.
     pub(super) recalled_messages: O,
     /// The sequence numbers that `recalled_messages` covers. Those without a message are gap-filled.
     pub(super) recalled_numbers: std::ops::Range<u64>,
@@ -100,11 +108,13 @@ pub(super) struct Core<O> {
     pub(super) logon_seq: u64,
     /// MsgSeqNum(34) of our last ResendRequests on this connection; 0: none.
     pub(super) resend_request_seqs: [u64; TRACKED_RESEND_REQUESTS],
-    /// Whether a Logout explains to the peer why its first message is refused.
+    /// Whether a peer whose first message is rejected gets a Logout with the reason, instead of a silent
+    /// disconnect.
     pub(super) explains_rejections: bool,
     /// Overrides our BeginString(8) while rejecting a peer that uses another FIX version.
     pub(super) foreign_begin_string: Option<&'static str>,
-    /// Whether messages may have been sent before under other numbers, so that they carry PossResend(97)=Y.
+    /// Whether to set PossResend(97)=Y on outgoing messages, because their content may have been sent before
+    /// under other sequence numbers.
     pub(super) possible_resend: bool,
     /// Bytes to transmit.
     pub(super) out: Vec<u8>,
@@ -218,7 +228,8 @@ impl<O: Outbox> Core<O> {
         true
     }
 
-    /// Disconnects a peer whose first message is refused. A Logout says why if the driver has allowed that.
+    /// Disconnects a peer whose first message is rejected. If `explains_rejections` is set, first sends a
+    /// Logout with `text`.
     pub(super) fn reject_first_message(&mut self, why: DisconnectReason, text: fmt::Arguments<'_>) {
         if self.explains_rejections {
             self.logout_and_close(why, text);
@@ -377,7 +388,8 @@ impl<O: Outbox> Core<O> {
         self.close(DisconnectReason::SeqTooLow);
     }
 
-    /// Handles the message with the expected number, just received or out of the queue.
+    /// Handles a message that has the expected sequence number. It has either just arrived, or was queued
+    /// during a sequence gap.
     pub(super) fn handle_in_sequence(&mut self, message: &Message<'_>) -> MessageOutcome {
         self.next_in += 1;
         let outcome = self.dispatch(message);
@@ -473,7 +485,8 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// The queued message with the expected number, if there is one.
+    /// Takes the message with the expected sequence number from the queue of out-of-order messages, if it is
+    /// there.
     pub(super) fn take_queued(&mut self) -> Option<Vec<u8>> {
         if self.state != State::Active {
             return None;

@@ -21,7 +21,7 @@ const IMPLICIT_RESEND_TIMEOUT: Nanos = Nanos(1_000_000_000);
 pub(super) struct PendingLogon {
     pub(super) seq: u64,
     pub(super) heartbeat_secs: u64,
-    /// Whether it has ResetSeqNumFlag(141)=Y. The answer then has it too.
+    /// Whether the Logon has ResetSeqNumFlag(141)=Y. If so, our response sets the flag too.
     pub(super) reset_requested: bool,
     /// Whether the session was logged on already.
     pub(super) in_session: bool,
@@ -29,7 +29,8 @@ pub(super) struct PendingLogon {
     pub(super) next_expected: Option<u64>,
 }
 
-/// No Logon waits for a decision: the connection is gone, or the Logon was answered before.
+/// The error from accepting or rejecting a Logon when none is pending, because the peer has disconnected or
+/// the Logon was already answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no Logon waits for a decision: the peer disconnected meanwhile, or it was answered before")]
 pub struct NoLogonPending;
@@ -274,8 +275,8 @@ impl<O: Outbox> Core<O> {
                 return MessageOutcome::None;
             }
         }
-        // A reset by the peer is right only if our Logon had number 1. Otherwise both sides would disagree on
-        // the numbers.
+        // The peer's response may set ResetSeqNumFlag(141) only if our Logon had sequence number 1. Otherwise
+        // the peer has reset and we have not, so the two sides would disagree on the numbers.
         let reset = message.flag(tags::RESET_SEQ_NUM_FLAG);
         if reset && sent != 1 {
             let text =

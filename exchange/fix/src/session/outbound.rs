@@ -26,8 +26,8 @@ fn write_return_route(to: &Message<'_>, fields: &mut Fields<'_>) {
 }
 
 impl<O: Outbox> Core<O> {
-    /// Writes a message with the next number. With `keep` it goes into the outbox for resends; without
-    /// `transmit` it is not sent now.
+    /// Encodes a message with the next outbound sequence number, and returns that number. `keep` stores the
+    /// message in the outbox for resends, and `transmit` queues it for sending now.
     fn write_message(
         &mut self,
         kind: &[u8],
@@ -85,8 +85,8 @@ impl<O: Outbox> Core<O> {
         self.write_message(kind.as_bytes(), false, true, body);
     }
 
-    /// Sends a Logout and waits for the answer. It has no text if a Reject just before it has given the
-    /// reason.
+    /// Sends a Logout and starts waiting for the peer's reply. Callers omit `text` if they have just sent a
+    /// Reject that gives the reason.
     pub(super) fn logout(&mut self, why: DisconnectReason, text: Option<fmt::Arguments<'_>>) {
         self.send_admin(msg_type::LOGOUT, |fields| {
             if let Some(text) = text {

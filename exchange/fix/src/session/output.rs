@@ -48,8 +48,8 @@ pub enum Output<'a> {
 pub struct LogonRequest<'a> {
     /// SenderCompID(49): the client that logs on.
     pub comp_id: &'a [u8],
-    /// MsgSeqNum(34). It is compared with the expected number when the Logon is accepted, so the driver can
-    /// set both numbers by [`crate::Session::resume`] before.
+    /// MsgSeqNum(34). It is compared with the expected number when the Logon is accepted, so the caller can
+    /// first set both sequence numbers with [`crate::Session::resume`].
     pub seq: u64,
     /// HeartBtInt(108).
     pub heartbeat_secs: u64,
@@ -121,7 +121,7 @@ pub struct Counters {
     pub received: u64,
     /// Messages sent, including resends.
     pub sent: u64,
-    /// Runs of input discarded as garbled.
+    /// The number of times that a stretch of input was discarded as garbled.
     pub garbled: u64,
     /// Messages ignored as duplicates (PossDupFlag(43)=Y).
     pub duplicates: u64,

@@ -23,7 +23,7 @@ impl<T> Hash for Scratch<T> {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// Where the current message is.
+/// Where the bytes of the message being processed are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Current {
     None,
@@ -44,7 +44,7 @@ const HEADER_BYTES: usize = 1 << 10;
 /// The length of SOH, `10=nnn`, SOH.
 const TRAILER_BYTES: usize = 8;
 
-/// A message above the size limit, skipped while it arrives.
+/// A message that exceeds the size limit. Its bytes are discarded as they arrive, except for the header.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct OversizedMessage {
     head: Vec<u8>,
@@ -64,8 +64,9 @@ impl OversizedMessage {
         self.sum = self.sum.wrapping_add(check_sum(bytes));
     }
 
-    /// Returns the offset in `bytes` at which the message ends, if it does. A short message with an
-    /// overstated BodyLength(9) is recognized when the received bytes end with a correct CheckSum(10).
+    /// Returns the offset at which the oversized message ends, if it ends within `bytes`. The message may
+    /// really be short and merely overstate its BodyLength(9). That case is recognized when the bytes
+    /// received so far end with a correct CheckSum(10).
     fn end(&self, bytes: &[u8], max_len: usize) -> Option<usize> {
         let is_short = self.skipped_len + bytes.len() <= max_len;
         let end = if self.remaining <= bytes.len() { self.remaining } else { bytes.len() };
@@ -80,7 +81,8 @@ impl OversizedMessage {
 
 /// The received bytes of a session.
 ///
-/// Invariant: the bytes before `start` are handled. A current message of the stream begins at `start`.
+/// Invariant: the bytes of `buf` before `start` have been processed. If the message being processed is in
+/// `buf`, it begins at `start`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ReceiveBuffer {
     buf: Vec<u8>,
@@ -113,7 +115,7 @@ impl ReceiveBuffer {
         self.buf.extend_from_slice(bytes);
     }
 
-    /// Frees memory beyond this many bytes for each buffer, unless there is a current message.
+    /// Shrinks each buffer's capacity to `keep_bytes`. Does nothing while a message is being processed.
     pub(super) fn shrink_to(&mut self, keep_bytes: usize) {
         if self.current != Current::None {
             return;
@@ -207,7 +209,8 @@ impl ReceiveBuffer {
             let kept = (HEADER_BYTES - oversized.head.len()).min(end);
             oversized.head.extend_from_slice(&unread[..kept]);
             self.start += end;
-            // The last field may be truncated.
+            // Only the start of the oversized message was kept, so its last field may be cut off. Drop that
+            // field before parsing.
             let whole = oversized.head.iter().rposition(|b| *b == SOH).map_or(0, |at| at + 1);
             oversized.head.truncate(whole);
             if self.table.0.parse(&oversized.head).msg_type().is_empty() {

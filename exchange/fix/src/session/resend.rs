@@ -14,7 +14,7 @@ use wire::Nanos;
 /// The size of each chunk when `resends_in_pieces` is set.
 pub(super) const RESEND_PIECE_BYTES: usize = 16 << 10;
 
-/// A ResendRequest of ours that is not answered completely.
+/// A ResendRequest that we have sent, and for which some messages are still outstanding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct PendingResendRequest {
     /// The highest number that is known to be missing or queued.
@@ -28,8 +28,8 @@ pub(super) struct PendingResendRequest {
 pub(super) enum Queued {
     /// The message, to be handled when its number is the expected one.
     Message(Vec<u8>),
-    /// The message was handled when it arrived (a Logon, a ResendRequest). Only its number is still to be
-    /// counted.
+    /// A placeholder for a message that was processed on arrival despite the gap, such as a Logon or
+    /// ResendRequest. Once the gap is filled, it only advances the expected sequence number.
     Handled,
 }
 
@@ -38,7 +38,7 @@ pub(super) enum Queued {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Gap {
     pub(super) requested: Option<PendingResendRequest>,
-    /// Whether a message was dropped since the last request.
+    /// Whether an out-of-order message was dropped, because the queue was full, since our last ResendRequest.
     pub(super) dropped: bool,
     /// NewSeqNo(36) of the last gap fill.
     filled_to: u64,
@@ -64,8 +64,8 @@ impl Gap {
         self.waiting.is_empty() && self.requested.is_none() && self.filled_to == 0
     }
 
-    /// Records that message `seq` was handled on arrival. If the queue is full, the number is requested
-    /// again.
+    /// Queues a placeholder for the out-of-order message `seq`, which has already been processed. If the
+    /// queue is full, the message will be requested again instead.
     pub(super) fn mark_handled(&mut self, seq: u64, max_messages: usize) {
         if self.waiting.contains_key(&seq) {
             return;
@@ -97,7 +97,8 @@ impl Gap {
         true
     }
 
-    /// Takes the entry with the number `next_in`. Entries below it are dropped: a gap fill has passed them.
+    /// Removes and returns the queued entry with sequence number `next_in`, if any. Entries with lower
+    /// numbers are discarded, because a gap fill has skipped over them.
     pub(super) fn take(&mut self, next_in: u64) -> Option<Queued> {
         while let Some(first) = self.waiting.first_entry() {
             if *first.key() > next_in {
@@ -133,8 +134,8 @@ impl ResendRange {
 }
 
 impl<O: Outbox> Core<O> {
-    /// Message `seq` arrived too early. The missing ones are requested once; while they are awaited, no
-    /// further request is sent.
+    /// Handles a sequence gap revealed by message `seq`. Sends a ResendRequest for the missing messages,
+    /// unless one is already outstanding.
     pub(super) fn on_early_message(&mut self, seq: u64) {
         match &mut self.gap.requested {
             Some(requested) => requested.through = requested.through.max(seq - 1),
@@ -161,8 +162,8 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// Asks the peer to resend the last `count` messages that the previous owner received before the
-    /// takeover. Messages received since then are not processed again.
+    /// After this process has taken the session over from another, asks the peer to resend the last `count`
+    /// messages that the other process received. Messages received since then are not processed again.
     pub(super) fn request_resend(&mut self, count: u64) {
         let first = std::mem::take(&mut self.takeover_next_in);
         let (from, most) = (first.saturating_sub(count).max(1), self.config.max_queued_messages);
@@ -177,8 +178,9 @@ impl<O: Outbox> Core<O> {
         self.send_resend_request();
     }
 
-    /// Answers a ResendRequest even if its own number is not the expected one, and before sending ours: two
-    /// sides that both have a gap must not wait for each other.
+    /// Serves the peer's ResendRequest immediately, even if it arrived out of sequence. Only then do we
+    /// request the messages that we are missing. Otherwise, if both sides had a gap, each would wait for the
+    /// other.
     pub(super) fn on_resend_request(&mut self, message: &Message<'_>, seq: u64) -> MessageOutcome {
         let is_early = seq > self.next_in;
         self.count_received(seq);
@@ -199,7 +201,8 @@ impl<O: Outbox> Core<O> {
         self.outbox.evicted_below().map_or(self.first_own_seq, |below| below.max(self.first_own_seq))
     }
 
-    /// Resends a range. If it begins before the outbox does, the driver has to supply messages first.
+    /// Resends a range. If it starts before the oldest message in the outbox, the application is first asked
+    /// to rebuild the older messages.
     pub(super) fn answer_resend_request(&mut self, range: ResendRange) {
         if range.from < self.first_stored() {
             self.recall_range = Some(self.recall_range.map_or(range, |waiting| waiting.union(range)));
@@ -209,19 +212,22 @@ impl<O: Outbox> Core<O> {
         }
     }
 
-    /// The sequence numbers that a resend is waiting for, up to the start of the outbox.
+    /// The sequence numbers that a resend needs but that are older than the outbox, so that the application
+    /// must rebuild their messages. `None` if no resend is waiting for such messages.
     pub(super) fn numbers_to_recall(&self) -> Option<Range<u64>> {
         let waiting = [self.recall_range, self.resending.filter(|_| self.awaits_recall)];
         let from = waiting.into_iter().flatten().map(|range| range.from).min()?;
         Some(from..self.first_stored().max(from))
     }
 
-    /// Returns the sequence numbers to request from the driver, unless it has been asked already.
+    /// Returns the sequence numbers whose messages the application must rebuild for a resend, unless it has
+    /// already been asked for them.
     pub(super) fn take_recall(&mut self) -> Option<Range<u64>> {
         std::mem::take(&mut self.recall_due).then(|| self.numbers_to_recall())?
     }
 
-    /// Starts or continues the waiting resend with the messages that the driver has supplied.
+    /// Starts or continues a resend that was waiting for messages older than the outbox. The application has
+    /// rebuilt `messages`, which cover the sequence numbers in `numbers`.
     pub(super) fn on_recalled(&mut self, messages: O, numbers: Range<u64>) {
         if self.numbers_to_recall().is_none() {
             return;
@@ -284,7 +290,8 @@ impl<O: Outbox> Core<O> {
                 self.recall_due |= !std::mem::replace(&mut self.awaits_recall, true);
                 break;
             }
-            // A gap fill must stop where the supplied part ends, because the next part may have messages.
+            // The application supplies messages older than the outbox one range at a time. A gap fill must
+            // stop at the end of the current range, because the next one may contain messages to resend.
             let recalled = others.next_from(at).unwrap_or(u64::MAX).min(self.recalled_numbers.end);
             let next = if is_recalled && recalled < first_stored {
                 Some(recalled)
@@ -316,12 +323,14 @@ impl<O: Outbox> Core<O> {
         self.recalled_messages = O::default();
     }
 
-    /// Sends a gap fill from `at` to `next`, plus overlapping ones that start after this connection's Logon
-    /// and at our ResendRequests.
+    /// Sends a gap fill from `at` to `next`. It may add redundant gap fills that also end at `next`: one that
+    /// starts just after this connection's Logon, and one at each ResendRequest that we sent within the
+    /// range.
     ///
     /// Many FIX engines queue messages that arrive early, including our Logon but not our ResendRequests.
-    /// Such a peer may already expect a number beyond `at`, and would drop the first gap fill. A peer that
-    /// does expect `at` ignores the extra ones as duplicates.
+    /// After processing its queue, such a peer expects a number beyond `at`. It would drop the first gap fill
+    /// as a duplicate, and needs one that starts at the number it expects. A peer that does expect `at`
+    /// ignores the extra ones as duplicates.
     fn send_gap_fills(&mut self, at: u64, next: u64) {
         self.send_gap_fill(at, next);
         if at < self.logon_seq || at == self.resend_begin {
@@ -385,7 +394,8 @@ impl<O: Outbox> Core<O> {
     /// the messages before NewSeqNo(36).
     pub(super) fn on_gap_fill(&mut self, message: &Message<'_>) -> MessageOutcome {
         match message.u64(tags::NEW_SEQ_NO) {
-            // `next_in` is the gap fill's own number plus one: it fills at least itself.
+            // NewSeqNo(36) must be above the gap fill's own sequence number. `next_in` is already that number
+            // plus one.
             Ok(next) if (self.next_in..=MAX_SEQ_NUM).contains(&next) => {
                 self.gap.filled_to = next;
                 self.pass_filled();

@@ -121,7 +121,8 @@ impl FastPathFields {
         header.remove(HOPS.count);
     }
 
-    /// See [`Dictionary::low_tags_of`].
+    /// Returns bitmasks of the tags below 64 that the body allows and that the message requires, or `None` if
+    /// it also requires a higher tag. See [`Dictionary::low_tags_of`].
     #[inline]
     pub(super) fn low_tags(&self) -> Option<(u64, u64)> {
         let [required, others @ ..] = &self.required.0;

@@ -106,7 +106,7 @@ pub static FIX44: Dictionary = Dictionary {
         MessageRule {
             msg_type: "q",
             required: &[11, 530, 60],
-            // Account(1) is an extension to the standard, which restricts a mass cancel to one account.
+            // As extensions to the standard, Account(1) restricts a mass cancel to one account, and
             // OrderID(37) restricts it to one order.
             optional: &[55, 54, 1, 37, 5029, 5041, 5042],
             ignored: &[&[58, 336, 526, 625], ENCODED_TEXT, INSTRUMENT, UNDERLYING],

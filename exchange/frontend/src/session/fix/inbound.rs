@@ -1,8 +1,8 @@
 //! Handles a client's inbound FIX messages.
 //!
-//! New requests are passed to [`crate::session::requests`]. Retransmitted requests are screened here first,
-//! so that a request is not executed twice, after a gateway may have rejected it, or after its trading day
-//! has ended.
+//! New requests are passed to [`crate::session::requests`]. Retransmitted requests are screened here first.
+//! Such a request must not be executed if it may already have been executed, if a gateway may have rejected
+//! it, or if its trading day has ended.
 
 use super::poss_dup::{IdRetention, PossDupRequest, rejected_upto};
 use crate::exchange::used_ids::RequestIds;
@@ -16,7 +16,8 @@ use wire::event::RejectReason;
 use wire::{ClOrdId, Nanos};
 
 /// Before rules version 6, gateway rejections are not recorded in the log and cannot be resent by another
-/// gateway. When a client may have missed one, ask it to resend this many of its latest messages.
+/// gateway. When a client may have missed such a rejection, the gateway instead asks it to resend this many
+/// of its latest messages, so that they can be answered again.
 const REQUESTS_ASKED_AGAIN: u64 = 128;
 
 /// Text (58) for a resent request that was in flight when a gateway failed.
@@ -54,8 +55,8 @@ enum Resubmission {
 }
 
 impl Resubmission {
-    /// Classifies a request. `uncertain_below` and `orphaned_below` are the MsgSeqNum thresholds from the
-    /// client's `FixSession`.
+    /// Classifies a request. Requests with a MsgSeqNum below `uncertain_below` were already handled by
+    /// another gateway. Those below `orphaned_below` were sent to a gateway that failed.
     fn of(
         now: Nanos,
         message: &Message<'_>,
@@ -92,8 +93,9 @@ fn is_of_former_day(request: &Request, message: &Message<'_>, day_began: Nanos) 
 }
 
 impl ClientSession {
-    /// Whether status queries for PossDup requests are queued and the engine would answer them. Once the
-    /// session has ended, they wait for the next Logon.
+    /// Whether the gateway has status queries to send, to learn the outcome of the client's PossDup requests,
+    /// and the engine would answer them now. The engine answers only while the session is open, so after a
+    /// logout the queries wait for the next Logon.
     pub(super) fn can_ask(&self) -> bool {
         let ownership = &self.core.ownership;
         self.fix.has_questions() && (ownership.is_open_at_exchange || ownership.queued_logout.is_some())
@@ -194,8 +196,8 @@ impl ClientSessions {
                 }
                 fix::Output::PeerRejected(message) => {
                     let text = message.get(tags::TEXT).unwrap_or_default().escape_ascii();
-                    // The client's application has not seen that message, so operators need its number to
-                    // reconcile.
+                    // The client's FIX engine rejected one of our messages, so its application never saw it.
+                    // Log the message's sequence number, which operators need to reconcile.
                     let seq = message.u64(tags::REF_SEQ_NUM).ok();
                     tracing::warn!(client = core.comp_id, seq, %text, "the client rejected a message of ours");
                 }
@@ -213,8 +215,8 @@ impl ClientSessions {
         true
     }
 
-    /// Records in the log how far this gateway had rejected requests before another gateway took over the
-    /// session.
+    /// After another gateway has taken over the session, records in the log the last MsgSeqNum that this
+    /// gateway rejected. The rejected requests are then not executed if the client resends them.
     #[inline]
     pub(in crate::session) fn send_rejected_upto(&mut self, now: Nanos, index: usize, out: Out<'_>) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
@@ -336,11 +338,12 @@ impl ClientSessions {
 
     // -- possible duplicates --------------------------------------------------------------------------------
 
-    /// Queues a status query for a resent request. The request is ignored if the engine has already dropped
-    /// the ids of its trading day.
+    /// Queues a status query that asks the engine whether a resent request was already executed. If the
+    /// request is from an earlier trading day, the engine has dropped its id and cannot tell, so the request
+    /// is ignored.
     fn queue_poss_dup(&mut self, now: Nanos, index: usize, request: PossDupRequest) {
-        // If the active rules do not allow this form of id, no gateway can have forwarded the request, and
-        // other nodes could not read the query.
+        // Long ClOrdIDs need a later rules version. If the active one does not allow this request's id, skip
+        // the query: no gateway can have forwarded the request, and other nodes could not decode the id.
         let is_known = request.is_allowed_by(self.exchange.instruments.rules);
         if is_known && request.id_retention(self.exchange.ids_known_since) != IdRetention::Dropped {
             let fix = &mut self.clients[index].fix;
@@ -369,8 +372,9 @@ impl ClientSessions {
         work
     }
 
-    /// Sends the next rejection record or, if none is left, the next status query. Records go first because a
-    /// query marks the client's earlier messages as received.
+    /// Sends one command: a record of rejections that the gateway issued itself or, if none is waiting, a
+    /// status query for a resent request. Records go first because a query marks the client's earlier
+    /// messages as received, after which no gateway would ask for them again.
     #[cold]
     pub(super) fn send_record_or_question(&mut self, now: Nanos, index: usize, counts: bool, out: Out<'_>) {
         let ClientSession { core, fix, .. } = &mut self.clients[index];
@@ -392,8 +396,9 @@ impl ClientSessions {
     /// Rejects the resent requests that the engine does not know or could not look up.
     pub(in crate::session) fn reject_unknown_poss_dups(&mut self, now: Nanos, index: usize) {
         while let Some(request) = self.clients[index].fix.poss_dup.poll_unknown() {
-            // If the day ended before the query ran, the engine has also dropped the ids of executed orders,
-            // so "unknown" proves nothing.
+            // The engine does not know this request's id. If the trading day ended before the query ran, that
+            // proves nothing, because the engine then dropped the ids of executed orders too. Send no
+            // rejection in that case.
             let retention = request.id_retention(self.exchange.ids_known_since);
             if retention == IdRetention::Dropped {
                 continue;

@@ -85,8 +85,8 @@ impl FixSession {
             self.last_inherited = ReportSeq(opened.0.saturating_sub(1)).max(mark.report);
             self.uncertain_below = numbers.next_client_seq.into();
         } else {
-            // The log may overestimate the outbound sequence numbers used, and would ignore lower ones, so
-            // skip ahead to match it.
+            // This gateway already owned the session, but the log's count of outbound sequence numbers may be
+            // higher than its own. The log ignores updates below that count, so skip ahead to match it.
             self.session.resume(self.session.next_in(), self.session.next_out().max(numbers.numbered + 1));
         }
         self.orphaned_below = numbers.orphaned_below.into();
@@ -122,8 +122,9 @@ impl FixSession {
 
     pub(super) fn reject_logon(&mut self, now: Nanos, ownership: &Ownership, text: &str) {
         self.rejected_logons += u64::from(!ownership.is_owned);
-        // If the logon command is unanswered, this gateway may be partitioned and may have lost the session,
-        // so its sequence numbers cannot be trusted.
+        // The rejection is a Logout, which needs a sequence number. If the exchange has not answered the
+        // logon command, this gateway may be partitioned and may have lost the session, so its numbers cannot
+        // be trusted.
         let knows_numbers = ownership.is_owned && ownership.logon_requested_at.is_none();
         // This fails only if the client has disconnected, in which case no reply is needed.
         let _ = if knows_numbers {
@@ -163,8 +164,9 @@ impl FixSession {
         });
     }
 
-    /// Whether a long resend is under way. New reports then stay in the log, because the client could only
-    /// queue them, and they would evict messages that it has not received.
+    /// Whether a long resend is under way. New reports are then not sent, but fetched from the log
+    /// afterwards. The client could only queue them until its gap is filled, and they would push messages
+    /// that it still needs out of the outbox.
     pub(super) fn has_backlog(&self) -> bool {
         self.session.resend_backlog() > self.max_waiting
             || self.recall.as_ref().is_some_and(|recall| recall.is_long_search())
@@ -189,8 +191,9 @@ impl FixSession {
         Ok(())
     }
 
-    /// Runs `write` with rejection recording paused, for messages that another gateway can rebuild from an
-    /// event.
+    /// Runs `write`, which sends messages derived from an event. Unlike the gateway's own rejections, these
+    /// are not recorded in the log, because any gateway can rebuild them. `is_uncertain` sets PossResend (97)
+    /// on them.
     #[inline]
     fn write_for_event<R>(
         &mut self,
@@ -206,8 +209,8 @@ impl FixSession {
     }
 }
 
-/// Whether the event can be reported over FIX. Compact events and holdings only answer binary requests. In
-/// FIX, all transfers of such an event would share one ExecID.
+/// Whether the event can be reported over FIX. Account holdings and compact events (several transfers in one
+/// event) only answer binary requests. In FIX, all transfers of a compact event would share one ExecID.
 fn is_for_fix(event: &Event<'_>) -> bool {
     event.header().kind != wire::event::compact::KIND
         && event.attachments().get(AttachmentKind::FirstHolding).is_none()

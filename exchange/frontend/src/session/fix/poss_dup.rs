@@ -78,8 +78,8 @@ fn own_answer(data: &EventData<'_>) -> Option<(ClOrdId, Option<RejectReason>)> {
 /// Whether the event answers a gateway's own status query and is never passed on to the client.
 pub(crate) fn is_never_reported(data: &EventData<'_>) -> bool {
     own_answer(data).is_some_and(|(asked, reason)| {
-        // The engine treats a `rejected_upto` marker as a real query if its gateway owns the session again by
-        // then. Suppress that response too.
+        // The dummy query built by `rejected_upto` is answered like a real one if the sending gateway owns
+        // the session when the engine executes it. That response must not reach the client either.
         asked.as_bytes() == OWN_REQUEST_ID
             || !matches!(reason, Some(RejectReason::UnknownOrder | RejectReason::IdUnchecked))
     })
@@ -89,8 +89,8 @@ pub(crate) fn is_never_reported(data: &EventData<'_>) -> bool {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum IdRetention {
     Kept,
-    /// The request appears to be from today, but is so close to the start of the day that clock skew leaves
-    /// doubt.
+    /// The request appears to be from the current trading day. But it was sent so close to the day's start
+    /// that, given clock skew, it could be from the previous day, whose ids are gone.
     Uncertain,
     Dropped,
 }
@@ -267,8 +267,9 @@ impl PossDupRequests {
     pub(crate) fn handle_event(&mut self, data: &EventData<'_>) -> bool {
         let Some((asked, reason)) = own_answer(data) else { return false };
         let known = self.asked.remove(&asked);
-        // The query may come from another gateway, which the client left before the response arrived. In that
-        // case, report the event so that the client learns that there is no such order.
+        // If this gateway did not send the query, the client's previous gateway did, and the client left
+        // before the response arrived. A response of "unknown order" is then reported, so that the client
+        // still learns the outcome.
         let is_handled = known.is_some() || is_never_reported(data);
         match reason {
             Some(RejectReason::UnknownOrder) => self.unknown.extend(known.flatten()),

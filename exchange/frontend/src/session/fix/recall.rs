@@ -31,30 +31,34 @@ const EVENTS_PER_CHUNK: u32 = 1_024;
 /// during the recall. The client is told if older ones are left out.
 const MAX_RECALLED_ANSWERS: usize = 1 << 18;
 
-/// Events, and the sequence numbers under which their reports are resent.
+/// A range of events that is fetched from the log in one request, and the MsgSeqNums under which their
+/// reports are resent.
 #[derive(Clone)]
 struct Chunk {
     events: ReportRange,
     numbers: Range<u64>,
 }
 
-/// A recall in progress.
+/// The state of a recall: rebuilding from the log the messages that a client's ResendRequest asks for and the
+/// outbox lacks.
 pub(crate) struct MessageRecall {
     /// The sequence numbers to rebuild.
     numbers: Range<u64>,
-    /// The newest report to rebuild, and the highest number that it can have had.
+    /// The newest report to rebuild, and the highest MsgSeqNum under which it can have been sent.
     newest: DeliveryMark,
     /// Reports up to this one were delivered before the sequence numbers were last reset.
     before_reset: ReportSeq,
-    /// Whether the first pass has reached the last reset, before which no recorded rejection applies.
+    /// Whether the backward search through the log has reached the last sequence number reset. Rejections
+    /// recorded before that reset have obsolete MsgSeqNums and are ignored.
     has_all_answers: bool,
-    /// Recorded rejections by their sequence numbers.
+    /// The gateway rejections found in the log so far, by the MsgSeqNum under which each was sent.
     answers: BTreeMap<u64, RecordedAnswer>,
-    /// The result of the first pass so far, newest first. The chunks' numbers are contiguous.
+    /// The chunks that the backward search through the log has found so far, newest first. Their MsgSeqNum
+    /// ranges are contiguous.
     chunks: Vec<Chunk>,
     /// The events that have been requested from a logger.
     fetching: Option<ReportRange>,
-    /// The highest number that may have carried a message which cannot be rebuilt.
+    /// The highest MsgSeqNum whose message may be lost, in that it cannot be rebuilt from the log.
     lost_upto: Option<u64>,
     /// The value of `lost_upto` that the client was last told about.
     announced_loss: Option<u64>,
@@ -80,32 +84,36 @@ impl MessageRecall {
         self.fetching == Some(*events)
     }
 
-    /// Whether the recall has turned out to need several chunks, and is still in its first pass.
+    /// Whether the backward search through the log has needed more than one fetch, and is still running.
     pub(super) fn is_long_search(&self) -> bool {
         !self.chunks.is_empty() && !self.unassigned().is_empty()
     }
 
-    /// The numbers that belong to no chunk yet. The first pass ends when there are none.
+    /// The requested MsgSeqNums that are not yet assigned to a chunk of events. The backward search through
+    /// the log ends when there are none.
     fn unassigned(&self) -> Range<u64> {
         self.numbers.start..self.chunks.last().map_or(self.numbers.end, |chunk| chunk.numbers.start)
     }
 
-    /// Those of `numbers` that may have carried a report, in descending order.
+    /// The MsgSeqNums in `numbers` that are available for reports, in descending order. Excludes those of
+    /// recorded rejections, and those above the newest report's.
     fn free(&self, numbers: &Range<u64>) -> impl Iterator<Item = u64> {
         let numbers = numbers.start..numbers.end.min(self.newest.seq + 1);
         numbers.rev().filter(|seq| !self.answers.contains_key(seq))
     }
 
-    /// Notes the recorded rejections and the sequence number resets among `events`. A rejection is recorded
-    /// after it is sent, so the first pass finds it before any report that could take its number.
+    /// Collects the gateway rejections and the sequence number resets recorded in `events`. A rejection is
+    /// written to the log after it is sent. Searching backwards therefore finds it before any older report
+    /// could be assigned its MsgSeqNum.
     fn collect_answers(&mut self, events: &[Event<'_>]) -> Result<(), FrameError> {
         let unassigned = self.unassigned();
         for event in events.iter().rev().filter(|event| is_for_fix(event)) {
             match event.data()? {
                 EventData::SessionNumbers(numbers) => {
                     self.has_all_answers |= numbers.next_client_seq == 1;
-                    // Reports that were undelivered at a reset are sent under the new numbers, so the
-                    // boundary is the delivery watermark and not the reset's own event.
+                    // The sequence numbers were reset here, so the search need not go further back than
+                    // `told`, the last report delivered before the reset. The reset's own event is not the
+                    // boundary, because reports that were still undelivered were sent under the new numbers.
                     if numbers.marked == 0 {
                         self.before_reset = self.before_reset.max(numbers.told);
                     }
@@ -128,8 +136,9 @@ impl MessageRecall {
         Ok(())
     }
 
-    /// Gives the reports of a chunk its highest free numbers, and returns them newest first. Notes a loss if
-    /// a number is left for an event that the loggers did not send.
+    /// Assigns MsgSeqNums to a chunk's reports, counting down from the highest available one, and returns the
+    /// reports newest first. If the loggers did not supply an event for which a number is still available,
+    /// records the loss in `lost_upto`.
     fn assign_numbers<'e>(
         &mut self,
         chunk: &Chunk,
@@ -147,7 +156,8 @@ impl MessageRecall {
                 lost_upto = lost_upto.max(Some(seq));
                 continue;
             };
-            // An event without a message must not take a number, or it would displace an older report.
+            // Some events produce no FIX message. They must not use up a MsgSeqNum, or an older report would
+            // be left without one.
             if encoder.encode(&events[at])? {
                 numbered.push((seq, &events[at]));
                 free.next();
@@ -158,13 +168,15 @@ impl MessageRecall {
         Ok(numbered)
     }
 
-    /// Completes a step of the first pass, and returns the next older events if those are needed.
-    /// `lowest_used` is the number of the chunk's oldest report.
+    /// Records a chunk that the backward search has read. Returns the next older range of events to fetch, or
+    /// `None` if the search is complete. `lowest_used` is the MsgSeqNum assigned to the chunk's oldest
+    /// report.
     fn add_chunk(&mut self, chunk: Chunk, lowest_used: Option<u64>, is_removed: bool) -> Option<ReportRange> {
         let Chunk { events, numbers } = chunk;
         let rest = numbers.start..lowest_used.unwrap_or(numbers.end);
         let needs_records = events.behind > self.newest.report;
-        // Retention removes the oldest events first, so the search ends at a chunk that is gone entirely.
+        // Loggers delete their oldest events first. If none of this chunk's events is left, older ones are
+        // gone too, so stop searching.
         let is_exhausted = is_removed && self.lost_upto.is_some();
         let needs_reports = !is_exhausted && self.free(&rest).next().is_some();
         if events.behind <= self.before_reset || !(needs_records || needs_reports) {
@@ -176,7 +188,8 @@ impl MessageRecall {
         Some(ReportRange { behind, upto: events.behind, ..events })
     }
 
-    /// Merges the `numbered` reports with the recorded rejections among `numbers`.
+    /// Builds the messages to resend for the MsgSeqNums in `numbers`. Encodes the reports in `numbered`, and
+    /// interleaves the recorded gateway rejections in sequence order.
     fn messages(
         &self,
         numbers: Range<u64>,
@@ -207,7 +220,8 @@ impl FixSession {
         core: &SessionCore,
         numbers: Range<u64>,
     ) -> Option<ReportRange> {
-        // A client that repeats its request while it waits must not restart the first pass.
+        // If a recall already covers these numbers, continue it. Otherwise a client that repeats its
+        // ResendRequest while waiting would keep restarting the search through the log.
         if let Some(recall) = self.recall.as_mut().filter(|recall| recall.numbers.contains(&numbers.start)) {
             if recall.fetching.is_some() {
                 return None;
@@ -218,7 +232,8 @@ impl FixSession {
         }
         let outbox = self.session.outbox();
         let newest = outbox.reports.last_below(numbers.end);
-        // The search starts after the newest report, because later events may hold records of rejections.
+        // Start the backward search at a later event than the newest report to resend. Rejections are written
+        // to the log after they are sent, so those in the requested range may be recorded in later events.
         let last =
             if outbox.evicted_below().is_some() { core.delivery.latest() } else { self.last_inherited };
         let most_reports = u32::try_from((newest.seq + 1).saturating_sub(numbers.start)).unwrap_or(u32::MAX);
@@ -244,8 +259,9 @@ impl FixSession {
         fetching
     }
 
-    /// Handles the events `wanted`, which a recall has fetched. Returns the next events to fetch during the
-    /// first pass. Afterwards it passes the chunk's messages to the session.
+    /// Handles the events in the range `wanted`, fetched from the log to serve a ResendRequest. While the
+    /// backward search is running, returns the next range to fetch. Once it is complete, rebuilds this
+    /// range's messages and hands them to the FIX session to resend.
     pub(in crate::session) fn answer_recall(
         &mut self,
         now: Nanos,

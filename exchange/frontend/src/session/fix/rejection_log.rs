@@ -138,7 +138,7 @@ impl RecordingOutbox {
         write_changes(record, body, &self.previous, field_len);
         // A truncated message cannot serve as the base for the next delta.
         if field_len == usize::MAX { body } else { &[] }.clone_into(&mut self.previous);
-        let len = (record.len() - head_at.end) as u16; // at most a record's
+        let len = (record.len() - head_at.end) as u16; // bounded by the size of a record
         record[head_at].copy_from_slice(Head { seq, sending_time, msg_type, len }.as_bytes());
     }
 }
@@ -235,11 +235,12 @@ impl ClientSessions {
     /// Sends all pending rejection records of the session. Returns false if the command window fills up
     /// first.
     ///
-    /// With `counts`, the last record also marks all of the client's messages as received, so the caller must
-    /// ensure that no request is still undecided.
+    /// If `counts` is true, the last record also marks all of the client's messages as received. The caller
+    /// must then ensure that every request has been either forwarded or rejected.
     ///
-    /// Queued status queries for [possible duplicates](super::poss_dup) are sent too, because no other
-    /// gateway would ask for those requests again. This does not apply under rules versions without records.
+    /// Queued status queries for [possible duplicates](super::poss_dup) are sent too, because a gateway that
+    /// takes over would not ask the client to resend those requests. Before rules version 6, which introduced
+    /// rejection records, the queries stay queued.
     #[inline]
     pub(in crate::session) fn record_answers(
         &mut self,

@@ -35,13 +35,15 @@ impl ReportNumbers {
         }
     }
 
-    /// The last report that was sent with a number below `seq`. Both fields are 0 if there is none.
+    /// Returns the report number and MsgSeqNum of the last report sent with a MsgSeqNum below `seq`. Both are
+    /// 0 if there is none.
     pub(super) fn last_below(&self, seq: u64) -> DeliveryMark {
         let Some(Run { last, .. }) = self.0.iter().take_while(|run| run.first_seq < seq).last() else {
             return DeliveryMark::default();
         };
         let later = (last.seq + 1).saturating_sub(seq);
-        // A run has as many reports as sequence numbers, so `later` is below `last.report`.
+        // Within a `Run`, report numbers and MsgSeqNums advance together, so this subtraction cannot
+        // underflow.
         DeliveryMark { report: ReportSeq(last.report.0 - later as u32), seq: last.seq - later }
     }
 }

@@ -8,9 +8,9 @@ use wire::{Price, Qty};
 /// The inputs that determine an instrument's auction price.
 #[derive(Clone, Copy, Debug)]
 pub struct Auction {
-    /// The ladder of limit buys, by price in ticks.
+    /// The buy side of the book: the price levels of the limit buys, keyed by price in ticks.
     pub bids: LadderId,
-    /// The ladder of limit sells.
+    /// The sell side of the book: the price levels of the limit sells.
     pub offers: LadderId,
     /// The tick size, which converts ladder keys to prices.
     pub tick: Price,
@@ -26,14 +26,17 @@ pub struct Auction {
 pub struct MarketOrders {
     /// The ladder that holds the market orders, with one level per side at [`MarketOrders::key`].
     pub ladder: LadderId,
-    /// The protection price for market buys, given the current reference price.
+    /// The highest price at which a market buy may trade (its protection price), given the current reference
+    /// price.
     pub highest: Price,
-    /// The protection price for market sells, given the current reference price.
+    /// The lowest price at which a market sell may trade (its protection price), given the current reference
+    /// price.
     pub lowest: Price,
 }
 
 impl MarketOrders {
-    /// The key of the level that holds this side's market orders. Key 0 is left free for other uses.
+    /// Market orders have no price, so each side's are queued on one level with this artificial key. The key
+    /// is never 0, which leaves that level free for other uses.
     #[must_use]
     pub const fn key(side: Side) -> i64 {
         side as i64
@@ -81,7 +84,8 @@ impl<T> OrderStore<T> {
         self.uncrossing_without(auction, Qty(0))
     }
 
-    /// Like [`OrderStore::uncrossing`], but excludes the quantity `market_buys` from the market buy orders.
+    /// Computes the auction price like [`OrderStore::uncrossing`], but as if the market buy orders totalled
+    /// `market_buys` less.
     #[must_use]
     pub fn uncrossing_without(&self, auction: &Auction, market_buys: Qty) -> Option<Uncrossing> {
         let mut candidates = self.candidates(auction, market_buys);
@@ -125,9 +129,10 @@ impl<T> OrderStore<T> {
             let all = self.market_quantity(orders.ladder, side).0;
             all.saturating_sub(if side == Side::Buy { left_out.0 } else { 0 })
         };
-        // For one side, returns its market order quantity and the most aggressive key at which it can trade.
-        // Market orders reach at least as far as the side's best limit: they are filled first, so the book
-        // could otherwise remain crossed.
+        // For one side, returns the quantity of its market orders and the most aggressive price (in ticks) at
+        // which the side can trade. Market orders may trade up to their protection price, or up to the side's
+        // best limit price if that is more aggressive. They are filled before the limit orders, so a tighter
+        // bound could leave the book crossed.
         let reach = |side, best: Option<i64>| match auction.market_orders {
             Some(orders) if quantity(orders, side) > 0 => {
                 let key = match side {

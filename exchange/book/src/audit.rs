@@ -9,7 +9,7 @@ use thiserror::Error;
 /// A violated invariant. Each of these means a defect in this crate or corrupted memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum Disorder {
-    /// The vectors of the slab differ in length, or there are more orders than slots.
+    /// The two parallel vectors that store the orders differ in length, or there are more orders than slots.
     #[error(
         "the store has {living} orders in {places} slots with {kept} records of the caller, capacity {bound}"
     )]
@@ -65,7 +65,8 @@ pub enum Disorder {
     /// A ladder's cached best level, best key or depth disagrees with its levels.
     #[error("the record of ladder {0:?} disagrees with its levels")]
     Ladder(LadderId),
-    /// A page's bit mask disagrees with its entries, or its parent and child links are inconsistent.
+    /// In a node (page) of a ladder's radix tree, the bit mask disagrees with the entries, or the parent and
+    /// child links are inconsistent.
     #[error("page {page} of ladder {ladder:?} is inconsistent")]
     Page {
         /// The ladder.
@@ -81,7 +82,8 @@ pub enum Disorder {
         /// Orders found on levels.
         found: usize,
     },
-    /// Levels or pages are neither in use nor free, or both.
+    /// Some price level or radix-tree page has leaked (it is neither in use nor on the free list), or is both
+    /// in use and free.
     #[error("of {all} {what}, {used} are in use and {free} free")]
     Leak {
         /// `levels` or `pages`.

@@ -19,7 +19,8 @@ pub struct Level {
     pub(crate) first: Slot,
     pub(crate) last: Slot,
     pub(crate) ladder: LadderId,
-    /// The leaf page that points to this level. In a free record, the next entry of the free list.
+    /// The leaf node (page) of the ladder's radix tree that points to this level. In a free record, the next
+    /// entry of the free list.
     pub(crate) page: u32,
 }
 

@@ -13,17 +13,20 @@ use memory::{ReservedVec, prefetch};
 const DIGIT_BITS: u32 = 6;
 /// The number of digits in a rank, which is also the maximum number of pages from root to leaf.
 pub(crate) const DIGITS: u32 = 8;
-/// The offset that makes ranks positive. Each of its digits is 32, so that keys near zero fall in the middle
-/// of a page at every height.
+/// The offset that is added to a signed key to make it a positive radix-tree key (a rank). Each of its
+/// six-bit digits is 32, so that keys near zero fall in the middle of a 64-entry page at every height of the
+/// tree.
 const BIAS: i64 = 0x8208_2082_0820;
 
 const _: () = assert!(BIAS > KEY_LIMIT && (BIAS + KEY_LIMIT) >> (DIGIT_BITS * DIGITS) == 0);
 
-/// A ladder: its best level and the root of its tree.
+/// A ladder is a sorted set of price levels, such as one side of a book. This record holds its best level and
+/// the root of the radix tree that indexes its levels.
 #[derive(Clone, Debug)]
 #[repr(align(32))]
 pub(crate) struct Ladder {
-    /// The rank of the best level; meaningless while the ladder is empty.
+    /// The rank of the best level: its key, transformed so that lower is always better. Meaningless while the
+    /// ladder is empty.
     pub(crate) best_rank: u64,
     pub(crate) best: u32,
     /// The root page.
@@ -90,7 +93,8 @@ impl Page {
     }
 }
 
-/// The digit of a rank that indexes a page of this height.
+/// The six bits of a radix-tree key (`rank`) that select the entry in a page at this height. Leaves have
+/// height 0.
 #[inline]
 pub(crate) fn digit(rank: u64, height: u32) -> usize {
     (rank.wrapping_shr(DIGIT_BITS.wrapping_mul(height)) & 63) as usize

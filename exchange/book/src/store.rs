@@ -19,7 +19,8 @@ pub(crate) const VACANT: u32 = NONE - 1;
 /// How many slots ahead to prefetch when the slab grows into unused memory.
 const PREFETCHED_SLOTS: usize = 4;
 
-/// The part of an order that sweeps and cancels touch.
+/// The fields of an order that matching and cancelling access most: its quantities and queue links. They are
+/// stored apart from the caller's larger record to save cache misses.
 #[derive(Clone, Copy, Debug)]
 #[repr(align(32))]
 pub(crate) struct HotOrder {
@@ -436,7 +437,8 @@ impl<T> OrderStore<T> {
         (ladder.best != NONE).then(|| ladder.key(ladder.best_rank))
     }
 
-    /// Whether a ladder has a level with this key or a better one. Reads only the ladder's own record.
+    /// Whether the ladder's best level is at `key` or better, so that an opposite order with that limit would
+    /// cross it. Reads only the ladder's own record.
     #[must_use]
     #[inline]
     pub fn reaches(&self, ladder: LadderId, key: i64) -> bool {

@@ -9,7 +9,8 @@ use wire::Nanos;
 use wire::terms::Phase;
 
 const DAY_SECONDS: i32 = 86_400;
-/// How many days to search for the next or previous step. No exchange stays closed for longer.
+/// How many days to search for the next or previous scheduled phase change or end of day. No exchange stays
+/// closed for longer.
 const SEARCHED_DAYS: i32 = 400;
 
 /// The local times of one trading day, in chronological order. They can span midnight: a day that opens at
@@ -39,8 +40,8 @@ pub enum CalendarStep {
     EndDay,
 }
 
-/// A step and its scheduled time. No two steps share a time, so one timestamp is enough to tell which steps
-/// are done.
+/// A calendar step (a phase change or the end of the day) and its scheduled time. No two steps share a time,
+/// so one timestamp is enough to tell which steps are done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScheduledStep {
     /// When the step is due.
@@ -59,7 +60,8 @@ pub struct TradingCalendar {
     special_days: BTreeMap<Date, TradingHours>,
 }
 
-/// The time span that belongs to one market date. These spans have no gaps, so non-trading days have one too.
+/// The time span that belongs to one date in the market's calendar. Every date has one, even a weekend or
+/// holiday, and each span begins where the previous one ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TradingDay {
     /// Its date.
@@ -221,7 +223,8 @@ impl TradingCalendar {
         last.unwrap_or(Phase::Closed)
     }
 
-    /// The steps to execute now, out of those scheduled after `since` and up to and including `now`.
+    /// The calendar steps (phase changes and ends of day) to execute now, out of those scheduled after
+    /// `since` and up to and including `now`.
     ///
     /// Usually that is a single step. After an outage, only the steps that still matter are returned: the
     /// last end of day and the current phase. Phases that are already over are skipped.
@@ -242,7 +245,8 @@ impl TradingCalendar {
         };
         let mut due = end.to_vec();
         if let Some((last, before)) = rest.split_last() {
-            // A closing auction can only follow continuous trading, so do not skip a missed open before one.
+            // Missed phases are normally skipped. But a closing auction can only follow continuous trading,
+            // so if that auction is the current phase, execute the missed opening first.
             let opening = before.iter().find(|step| step.step == CalendarStep::Phase(Phase::Continuous));
             due.extend(opening.filter(|_| last.step == CalendarStep::Phase(Phase::ClosingAuction)));
             due.push(*last);
@@ -313,7 +317,8 @@ pub fn good_till_expiry(calendar: Option<&TradingCalendar>, day: Nanos) -> Nanos
         .map_or_else(|| Zone::UTC.instant(later(date, 1), Time::midnight()), |calendar| calendar.end_of(date))
 }
 
-/// The offset in nanoseconds that orders steps scheduled for the same local time.
+/// A tie-breaker, in nanoseconds, that is added to a step's time. It fixes the order of steps that are
+/// scheduled for the same local time.
 fn rank(step: CalendarStep) -> u64 {
     match step {
         CalendarStep::Phase(Phase::Closed | Phase::Halted) => 0,

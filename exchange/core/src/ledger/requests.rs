@@ -318,7 +318,7 @@ impl Exchange {
 
     /// Admission checks for a chain of linked requests that is not a known retry. None of its idempotency
     /// keys may have been used and then evicted. It must not overtake an earlier chain that was rejected as
-    /// retryable (`is_stopped`). And its participant must be verified and not stopped.
+    /// retryable (`is_stopped`). For most operations, its participant must also be verified and not stopped.
     fn admit_chain<'a>(
         &self,
         chain: &impl Chain<'a>,

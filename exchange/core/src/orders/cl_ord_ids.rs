@@ -389,9 +389,9 @@ impl ClOrdIdIndex {
         let order = self.get(from).order;
         let mut last = from;
         while let ClOrdIdState::Redirect(next) = self.get(last).state {
-            // If the target was evicted, its slot is now free or belongs to another order. An order's
-            // ClOrdIDs are evicted in order of use, so the links between this ClOrdID and the current one
-            // cannot be missing.
+            // If the ClOrdID that this redirect points to was evicted, its slot is free or belongs to another
+            // order. That can only happen once the order has ended: an open order's ClOrdIDs are evicted
+            // oldest first, so the chain from a stored one to the current one has no gaps.
             if self.used.get(next.0 as usize).is_none_or(|used| used.order != order) {
                 return None;
             }
@@ -405,8 +405,9 @@ impl ClOrdIdIndex {
         Some(last)
     }
 
-    /// Points every redirect at its order's current ClOrdID. Returns false if any of those ClOrdIDs is
-    /// missing.
+    /// Rebuilds the links of all redirect entries (superseded ClOrdIDs and those of cancel requests), so that
+    /// each points to its order's current ClOrdID. Returns false if some order's current ClOrdID is not in
+    /// the table.
     pub(crate) fn link_redirects(&mut self) -> bool {
         let is_redirect = |used: &UsedClOrdId| matches!(used.state, ClOrdIdState::Redirect(_));
         let mut orders: Vec<(OrderId, ClOrdIdRef)> = Vec::new();
@@ -532,8 +533,9 @@ impl ClOrdIdIndex {
         self.limit.wrapping_sub(self.len()) < self.reserve && self.len() > 0
     }
 
-    /// Evicts the `count` oldest ClOrdIDs, at most [`MOST_EVICTED`]. An open order's current ClOrdID moves
-    /// to the back of the queue instead. Calls `lost` for each open order that loses a former ClOrdID.
+    /// Evicts the `count` oldest ClOrdIDs, at most [`MOST_EVICTED`]. An open order's current ClOrdID moves to
+    /// the back of the queue instead. When an evicted ClOrdID was an earlier one of an order that is still
+    /// open, calls `lost` with that order.
     #[inline(never)]
     pub(crate) fn evict_oldest(&mut self, count: usize, mut lost: impl FnMut(Slot)) {
         for _ in 0..count {
@@ -542,8 +544,9 @@ impl ClOrdIdIndex {
                 lost(slot);
             }
         }
-        // Prefetch in two stages: index buckets and redirect targets for the next call, and the records
-        // themselves for the call after that.
+        // Prefetch for upcoming evictions. For the ClOrdIDs that the next call will evict, load their index
+        // buckets and the records that they redirect to. For those of the call after that, load their own
+        // records.
         let upcoming = self.ages.front(2 * MOST_EVICTED);
         let (next, later) = upcoming.split_at(upcoming.len() / 2);
         for aged in next {

@@ -57,8 +57,9 @@ impl Echoes {
         id
     }
 
-    /// Returns the attachments `id`, extended with the full strings that `source` has for any hashed `keys`.
-    /// The caller must release the returned reference.
+    /// Returns a handle to the stored attachments `id`, extended with the full strings of any `keys` that are
+    /// hashes of longer ids. The strings are taken from `source`. The caller must release the returned
+    /// reference.
     #[inline]
     pub(crate) fn with_strings<const N: usize>(
         &mut self,

@@ -88,7 +88,9 @@ impl Exchange {
         self.is_none_evicted(check) && self.cl_ord_ids.find(key).is_none()
     }
 
-    /// Like `is_unused_id`, but returns the index position at which to insert the unused ClOrdID.
+    /// If the ClOrdID is certainly unused and the table has a free slot, returns the index position at which
+    /// to insert it. `check` is the gateway's lookup, which must rule out that the ClOrdID was used and then
+    /// evicted.
     #[inline(always)]
     pub(crate) fn vacancy_for(
         &self,
@@ -113,8 +115,9 @@ impl Exchange {
             return self.use_of(id);
         }
         let IdCheck { checked, known } = check;
-        // Every ClOrdID that an open order has had still refers to it, even one that was evicted or is from
-        // an earlier day.
+        // The ClOrdID is not in memory, but the gateway's on-disk index may have mapped it to an order
+        // (`known`). If that order is still open, the ClOrdID still refers to it, even if it dates from an
+        // earlier day.
         if known != OrderId(0)
             && let Some(slot) = self.session_orders.find_by_number(known, &self.orders)
             && self.orders.record(slot).session == key.session()

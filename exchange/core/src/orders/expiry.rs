@@ -41,7 +41,7 @@ impl<S: Copy + Ord> Expiries<S> {
         self.heap.first()
     }
 
-    /// `None` for [`Timer::NONE`].
+    /// The entry at this heap position; `None` for [`Timer::NONE`].
     pub(crate) fn get(&self, timer: Timer) -> Option<&Expiry<S>> {
         self.heap.get(timer.0 as usize)
     }

@@ -48,7 +48,7 @@ pub(crate) struct Valuation {
     pub(crate) cost: i128,
 }
 
-/// What a buy pays for fills of this value.
+/// What an incoming buy pays for fills of this total value: the value plus the taker fee.
 pub(crate) fn cost(fees: Fees, value: i128) -> i128 {
     value + fee(value, fees.taker)
 }
@@ -112,8 +112,9 @@ impl Exchange {
             (SelfTrade::CancelOldest, _) => {
                 (queue.filter(|slot| !is_own(slot)).map(|slot| self.orders.leaves(slot).0).sum(), true)
             }
-            // Count only displayed quantity, because an iceberg's next slice would queue behind the
-            // participant's own order.
+            // The taker stops at the first resting order of its own participant, so count only the orders
+            // ahead of that one. Count just their displayed quantity, because an iceberg's next slice joins
+            // the back of the queue.
             (_, Algorithm::PriceTime) => {
                 (queue.take_while(|slot| !is_own(slot)).map(|slot| self.orders.shown(slot).0).sum(), false)
             }
@@ -122,7 +123,8 @@ impl Exchange {
         }
     }
 
-    /// Values an order without a limit price. `at_once` says whether the order matches on entry.
+    /// Estimates the value and the required funds of an order without a limit price, for the risk and funds
+    /// checks. `at_once` says whether the order matches on entry.
     #[inline(never)]
     pub(crate) fn value_market_order(
         &self,
@@ -135,7 +137,8 @@ impl Exchange {
         let estimate =
             if checks::is_stop(taker.terms) { taker.terms.stop_price } else { instrument.reference };
         let offered = if at_once { self.offered(taker, None, market, context) } else { Offered::default() };
-        // Also value the quantity that cannot fill now, because it may trade in an auction.
+        // Choose a price at which to value the quantity that cannot fill immediately. That quantity counts
+        // too, because it may trade in an auction.
         let price =
             [offered.last, estimate].into_iter().find(|price| *price != Price(0)).unwrap_or(taker.limit);
         let funded_at = match taker.terms.side {
@@ -244,8 +247,9 @@ impl Exchange {
         has_cancelled
     }
 
-    /// When rules version 6 is activated, moves market orders that rest in the book at their protection price
-    /// to their own queue.
+    /// When rules version 6 is activated, moves the market orders that are waiting for an auction to a
+    /// separate queue. Earlier versions kept them in the book at their protection price (the worst price at
+    /// which they may trade).
     pub(crate) fn separate_market_orders(&mut self) {
         for id in self.instruments.numbers() {
             let Some(market) = self.instruments.get(id).map(|instrument| instrument.market) else { continue };

@@ -34,7 +34,8 @@ enum SweepEnd {
     /// The order is filled, or no liquidity remains that is within its limit and that it can pay for.
     Done,
     SelfTrade,
-    /// The next price lies outside the corridor.
+    /// The next trade would be outside the volatility corridor, the range of prices allowed in continuous
+    /// trading.
     Corridor,
 }
 
@@ -68,8 +69,8 @@ impl Exchange {
         if let Some(reason) = self.unfillable_reason(order, market, arrival, context) {
             return self.cancel_incoming(order, market, reason, context);
         }
-        // Most orders do not trade on entry. This check reads only the ladder's own record, not a price
-        // level.
+        // Most orders do not trade on entry, so first test cheaply whether this one crosses. The best price
+        // is available without loading a price level.
         let crosses = |exchange: &Self, order: &Order| {
             let best = exchange.best_price(market, order.side().opposite());
             best.is_some_and(|price| order.accepts(price))
@@ -120,8 +121,9 @@ impl Exchange {
         if !comes_in || !self.rules.triggers_report_balances() {
             return self.report_order(context, order.addressee(), &triggered);
         }
-        // Release the reservation now, so that `Triggered` reports the new balances. The order may go on to
-        // rest without any further event.
+        // A triggered stop that becomes a market buy gives up its estimated reservation of funds. Release it
+        // here, so that `Triggered` reports the new balances: if the order then rests, no later event would
+        // report them.
         self.release_estimate(order, market);
         self.report_change(
             context,
@@ -135,7 +137,8 @@ impl Exchange {
     /// is cancelled otherwise.
     #[cold]
     fn interrupt_at(&mut self, order: &mut Order, market: &MatchingTerms, context: &mut CommandContext<'_>) {
-        // A market order skipped the capacity check on entry, because it was not expected to rest.
+        // Check the limit on open orders for a market order. It skipped that check on entry, because it was
+        // not expected to rest.
         let has_place = order.terms().order_type != wire::command::OrderType::Market
             || self.check_share(order.session, order.participant).is_ok();
         if order.is_immediate() || !has_place {
@@ -254,7 +257,8 @@ impl Exchange {
             traded = Some((traded.map_or(price, |(first, _)| first), price));
         }
         if let Some((first, price)) = traded {
-            // Prices only get worse during a sweep.
+            // Prices only get worse for the taker as it sweeps the book, so its first and last trade give the
+            // range of traded prices.
             let (least, most) = if BUYS { (first, price) } else { (price, first) };
             let (low, high) = context.traded_range.unwrap_or((least, most));
             context.traded_range = Some((low.min(least), high.max(most)));
@@ -273,9 +277,10 @@ impl Exchange {
         end
     }
 
-    /// Handles a best price outside the corridor. Trading is interrupted only if the taker would really trade
-    /// at that price, so self-trade prevention runs first. Returns `None` if that removed a resting order and
-    /// the sweep should continue.
+    /// Called when the best opposite price lies outside the volatility corridor. Trading is interrupted only
+    /// if the taker would really trade at that price, so self-trade prevention runs first. Returns why
+    /// matching ends, or `None` if self-trade prevention removed a resting order and matching should
+    /// continue.
     #[cold]
     fn reach_corridor(
         &mut self,

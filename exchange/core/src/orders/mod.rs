@@ -54,7 +54,8 @@ pub(crate) struct Subject {
     pub(crate) instrument: InstrumentId,
 }
 
-/// Which of its instrument's ladders an order belongs on.
+/// Where an open order is queued: in the book, among the untriggered stops, or among the orders that wait for
+/// the closing auction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum LadderKind {
     Book,
@@ -186,7 +187,7 @@ impl Order {
         self.view.status = if leaves == 0 { OrderStatus::Filled } else { OrderStatus::PartiallyFilled };
     }
 
-    /// Reduces quantity and open quantity alike.
+    /// Reduces both the order's total quantity and its open quantity by `by`.
     pub(crate) fn reduce(&mut self, by: Qty) {
         self.view.terms.qty.0 -= by.0;
         self.view.leaves.0 -= by.0;
@@ -226,7 +227,9 @@ pub(crate) struct SessionOrders {
     /// The order list of each API key.
     keys: Registry<SessionList>,
     participants: Registry<u32>,
-    /// An index by order id. It contains only orders that have lost a former ClOrdID to eviction.
+    /// An index by order id, which contains only the orders of which an earlier ClOrdID has been evicted. A
+    /// request that uses the evicted ClOrdID finds the order through the order id that the gateway looked up
+    /// on disk.
     by_number: HashIndex,
     quotes: BTreeMap<QuoteKey, Slot>,
 }
@@ -394,7 +397,8 @@ impl SessionOrders {
         }
     }
 
-    /// Finds an open order by order id. Only orders that have lost a ClOrdID to eviction are found.
+    /// Finds an open order by order id. The index is partial: an order is found only if one of its earlier
+    /// ClOrdIDs has been evicted.
     pub(crate) fn find_by_number(&self, number: OrderId, orders: &OrderStore<OrderRecord>) -> Option<Slot> {
         let same = |slot| orders.order(Slot::at(slot)).id() == number;
         self.by_number.find(number_hash(number), same).map(Slot::at)

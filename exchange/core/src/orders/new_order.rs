@@ -76,7 +76,8 @@ impl Order {
 }
 
 impl Exchange {
-    /// Accepts a new order, and matches it or puts it on a ladder; or rejects it.
+    /// Validates a new order, and either rejects it or accepts it. An accepted order is then matched, or
+    /// queued if it cannot trade yet.
     #[inline(never)]
     pub(crate) fn new_order(&mut self, command: &NewOrder, context: &mut CommandContext<'_>) {
         #[cfg(lockstep_planted)]
@@ -223,7 +224,8 @@ impl Exchange {
         Ok(self.check_terms(session, command.account, terms, context)?)
     }
 
-    /// The checks that do not concern the session or the ClOrdID.
+    /// Checks a new order against its instrument, the capacity limits, and its account's permission, risk
+    /// limits and funds. The caller checks the session and the ClOrdID.
     #[inline(always)]
     pub(crate) fn check_terms(
         &self,
@@ -467,7 +469,8 @@ impl Exchange {
         self.orders.best_key(market.book(side)).map(|key| market.price(key))
     }
 
-    /// Matches an accepted or replaced order, or puts it on the ladder where it waits.
+    /// Matches an accepted or replaced order. If it cannot trade yet, as in an auction call or for an
+    /// untriggered stop, queues it instead.
     pub(crate) fn route_order(
         &mut self,
         order: &mut Order,
@@ -571,7 +574,8 @@ fn close_order(
     cl_ord_ids.close(order.cl_ord_id_ref, order.view.status, &order.view);
 }
 
-/// Stops and orders for the closing auction wait on ladders of their own.
+/// Where a new order is queued. Stops wait outside the book until they trigger, and at-the-close orders until
+/// the closing auction starts.
 #[inline(always)]
 fn initial_ladder(phase: Phase, terms: &Terms) -> LadderKind {
     if checks::is_stop(terms) {

@@ -91,7 +91,8 @@ impl RareTerms {
 }
 
 impl OrderRecord {
-    /// Builds a record as if the order were a plain limit order, ignoring any rare terms.
+    /// Builds the stored record as if the order were a plain limit order. Fields that belong in the side
+    /// table (`RareTerms`), such as a stop price or an expiry, are ignored.
     #[inline(always)]
     pub(crate) fn plain(order: &Order) -> Self {
         let OrderView { terms, notional, .. } = order.view;
@@ -185,7 +186,8 @@ impl OrderRecord {
             (view.status, view.cum, view.leaves, halves(view.notional));
     }
 
-    /// Applies a replace in place. Neither the old nor the new terms may include rare terms.
+    /// Applies a replace in place. The order must be a plain limit order both before and after, with no
+    /// fields in the side table (`RareTerms`).
     #[inline(always)]
     pub(crate) fn replace(&mut self, terms: &Terms, leaves: Qty, cl_ord_id: ClOrdId) {
         (self.order_type, self.time_in_force) = (terms.order_type, terms.time_in_force);
@@ -321,8 +323,9 @@ impl OpenOrders {
         result
     }
 
-    /// Adds the rare terms, if any, to a record that was just written as a plain one. An order that already
-    /// has a side-table slot (`place`) keeps it.
+    /// Completes a record that `OrderRecord::plain` has just written: if the order is not a plain limit
+    /// order, stores its extra fields (`rare`) in the side table and links the record to them. An order that
+    /// already has a slot there (`place`) keeps that slot.
     #[inline(always)]
     fn set_rare_terms(&mut self, slot: Slot, place: Option<usize>, rare: RareTerms) {
         if place.is_none() && rare == RareTerms::of_limit_order(rare.price) {

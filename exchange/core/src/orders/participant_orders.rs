@@ -45,9 +45,10 @@ impl Exchange {
         result
     }
 
-    /// Whether `owners`, from [`Exchange::with_owners`], covers all the participant's orders. It may not:
-    /// session reassignments were not recorded before rules version 4, and orders entered without a
-    /// participant keep id 0 when their session is assigned one.
+    /// Whether the sessions and API keys in `owners` (from [`Exchange::with_owners`]) hold all the
+    /// participant's open orders. Some can be missed in two cases. A session may have been reassigned before
+    /// rules version 4, when that was not recorded. Or an order was entered without a participant, and still
+    /// counts under participant 0 after its session was assigned one.
     pub(crate) fn have_all_orders(&self, owners: &[SessionId], participant: ParticipantId) -> bool {
         let slots = owners.iter().flat_map(|owner| self.session_orders.of(*owner, &self.orders));
         let found = slots.filter(|slot| self.orders.record(*slot).participant == participant).count();

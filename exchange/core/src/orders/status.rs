@@ -171,8 +171,8 @@ impl Exchange {
         else {
             return false;
         };
-        // Ignore the result: report the order's status even if the session has since logged on through
-        // another gateway.
+        // Record the MsgSeqNum, but ignore whether the sending gateway still owns the session. The order's
+        // status is reported even if the client has since logged on through another gateway.
         self.sessions.accept_message(session, context.sender, client_seq);
         let query =
             StatusQuery { session, name, request: ClOrdId::default(), instrument, side, resent: true };

@@ -20,8 +20,8 @@ pub(crate) struct TradeParty {
     /// The fee rate, in millionths.
     pub(crate) rate: i32,
     pub(crate) fee: Money,
-    /// The event that last reported this side of the trade; `told_by` gives its kind. Unknown under rules
-    /// version 1.
+    /// The sequence number of the event that last reported this side of the trade. `told_by` says whether it
+    /// was a fill or a correction. Not recorded under rules version 1.
     pub(crate) execution: Outbound,
     pub(crate) told_by: LastReport,
 }
@@ -158,7 +158,7 @@ impl Trades {
         self.kept.len()
     }
 
-    /// The kept trades of the day, in their order.
+    /// The day's trades that are still stored, oldest first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Trade> + Clone {
         self.kept.iter()
     }
@@ -202,7 +202,7 @@ impl Trades {
         self.kept.get_mut(usize::try_from(trade.0.checked_sub(oldest.0)?).ok()?)
     }
 
-    /// A trade of the day, unless it was busted or is not kept any more.
+    /// Finds one of today's trades. Returns `None` if it was busted or has been evicted.
     pub(crate) fn get_mut(&mut self, trade: TradeId) -> Option<&mut Trade> {
         self.find(trade).filter(|kept| !kept.busted)
     }

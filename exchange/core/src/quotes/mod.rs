@@ -235,8 +235,9 @@ impl Exchange {
         Ok(())
     }
 
-    /// The instrument's price corridor, fixed at its first quote in this mass quote. Returns `None` if it has
-    /// no corridor or no reference price yet.
+    /// The range of prices at which quotes in this instrument may trade (its volatility corridor). It is
+    /// computed for the instrument's first quote and reused for the rest of the mass quote. Returns `None` if
+    /// the instrument has no corridor or no reference price yet.
     fn first_corridor(
         &mut self,
         market: &MatchingTerms,

@@ -20,8 +20,8 @@ pub(crate) type MarketMaker = (ParticipantId, SessionId);
 /// for a single one.
 pub(crate) type GroupKey = (MarketMaker, u16, InstrumentId);
 
-/// Quantities are scaled to this many decimals, the maximum, because the instruments in a group may use
-/// different decimals.
+/// Filled quantities are scaled to this many decimals, the most that any instrument can have, so that they
+/// can be summed over a group of instruments with different decimals.
 const COMMON_DECIMALS: u8 = 12;
 
 /// The count of one market maker's fills.
@@ -68,7 +68,8 @@ fn in_common_units(qty: Qty, decimals: u8) -> u128 {
     u128::from(qty.0) * 10_u128.pow(COMMON_DECIMALS.saturating_sub(decimals).into())
 }
 
-/// Whether `now` is inside the window. The start is checked too, because the log's clock can be set back.
+/// Whether `now` is inside the counting window that started at `began`. An operator can set the log's clock
+/// back, so `now` may also lie before the window.
 fn is_within(began: Nanos, window_ms: u32, now: Nanos) -> bool {
     (began..began.saturating_add(Nanos::from_millis(window_ms.into()))).contains(&now)
 }

@@ -13,8 +13,8 @@ use wire::{Nanos, Rules, SessionId};
 /// Whether and when a session's orders are cancelled because its client is gone.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CancelOnDisconnectState {
-    /// What the client asked for at its last logon; `NEVER` once it is logged out. Since rules version 8, the
-    /// delay is kept for as long as a cancel is pending.
+    /// The cancel-on-disconnect rule that the client requested at its last logon. A logout resets it to
+    /// `NEVER`, except that, since rules version 8, the rule's delay is kept while a cancel is pending.
     pub rule: CancelOnDisconnect,
     /// When the session's orders will be cancelled. Set only after the client has gone.
     pub due: Option<Nanos>,
@@ -24,8 +24,9 @@ pub struct CancelOnDisconnectState {
 #[deprecated(note = "renamed to `CancelOnDisconnectState`")]
 pub type Departure = CancelOnDisconnectState;
 
-/// Identifies a dead man's switch: the session whose orders it cancels, and the agent session that armed it
-/// as a private switch (0 for the shared switch).
+/// Identifies a dead man's switch. The first id is the session whose orders it cancels. The second is 0 for
+/// that session's shared switch, or the id of a session that sends requests on its behalf and has armed a
+/// separate switch of its own.
 pub(crate) type Switch = (SessionId, SessionId);
 
 /// The cancel-on-disconnect state of all sessions, indexed by session id.
@@ -90,7 +91,8 @@ impl Disconnects {
         };
         // Keep an existing deadline: the countdown may have started when the gateway was reported silent.
         let due = due.or_else(|| cancels.then(|| now.saturating_add(rule.after())));
-        // Without the delay, `reset_time` would cancel the orders at once.
+        // Keep the rule's delay while a cancel is pending. If the clock is set back, `reset_time` caps the
+        // deadline at the new time plus this delay, so a delay of 0 would cancel the orders at once.
         let after_ms =
             if due.is_some() && rules.disconnect_delays_outlast_resets() { rule.after_ms } else { 0 };
         let rule = CancelOnDisconnect { after_ms, ..CancelOnDisconnect::NEVER };
@@ -161,7 +163,8 @@ impl Disconnects {
     }
 }
 
-/// The states that may have changed since the start, each with its session.
+/// Pairs each cancel-on-disconnect state with its session. States in unallocated parts of the table are
+/// skipped, since they still have their default value.
 fn with_sessions<'a>(
     states: &'a mut Registry<CancelOnDisconnectState>,
     sessions: &'a Sessions,

@@ -62,7 +62,7 @@ impl DropCopies {
         self.recipients.contains(&recipient)
     }
 
-    /// Sources and recipients, sorted.
+    /// All subscriptions as sorted `(source, recipient)` pairs.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (DropCopySource, SessionId)> + Clone {
         self.subscriptions.iter().copied()
     }
@@ -112,7 +112,7 @@ impl DropCopies {
         buffer
     }
 
-    /// See [`DropCopies::recipients_of`].
+    /// Takes back the buffer that [`DropCopies::recipients_of`] returned, so that its allocation is reused.
     pub(crate) fn return_buffer(&mut self, mut buffer: Vec<SessionId>) {
         buffer.clear();
         self.buffer = buffer;

@@ -22,7 +22,7 @@ pub(crate) struct Key {
     pub(crate) state: ApiKey,
 }
 
-/// All keys, and the tokens of sessions.
+/// All API keys, plus the hashes of the tokens that sessions present at logon.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Keys {
     /// The API keys, indexed by [`place`].
@@ -33,7 +33,8 @@ pub(crate) struct Keys {
     /// For rate limiting: the start of each participant's current window, and the number of keys it has
     /// created since.
     pub(crate) created: BTreeMap<ParticipantId, (Nanos, u32)>,
-    /// The token with which each trusted session must log on.
+    /// The sessions that operators trust to send requests on behalf of API keys, each with the hash of the
+    /// token that it must present at logon.
     pub(crate) trusted: BTreeMap<SessionId, TokenHash>,
     /// The token that each session presented at its last logon, if any.
     logon_tokens: BTreeMap<SessionId, TokenHash>,
@@ -60,8 +61,8 @@ impl Keys {
         self.count
     }
 
-    /// Drops revoked keys without open orders from [`Keys::of`], so that later scans skip them. This affects
-    /// only speed.
+    /// Removes the participant's revoked keys that have no open orders from the per-participant index behind
+    /// [`Keys::of`]. This only speeds up later scans; the keys themselves stay stored.
     pub(crate) fn unlist_revoked(
         &mut self,
         participant: ParticipantId,

@@ -33,8 +33,8 @@ use wire::{
 pub struct Owner {
     /// The gateway.
     pub gateway: NodeId,
-    /// The gateway's incarnation. A restarted gateway no longer owns the session, so the client must log on
-    /// again.
+    /// The gateway's incarnation number, which increases when it restarts. A restarted gateway therefore does
+    /// not own the session, and the client must log on again.
     pub incarnation: Incarnation,
 }
 
@@ -46,11 +46,14 @@ pub struct DeliveryState {
     /// The outbound MsgSeqNum (FIX 34) that the gateway had reached at its latest delivery watermark, which
     /// covers the events up to `report`. 0 if none was recorded since the sequence numbers were last reset.
     pub marked: u64,
-    /// The highest MsgSeqNum that may have been used; 0 if none.
+    /// The highest outbound MsgSeqNum that any gateway may have used for this session; 0 if none. It exceeds
+    /// `marked` after a failover, when numbers are skipped to avoid reusing one.
     pub numbered: u64,
-    /// The events after `report`, up to this one, may have been sent too.
+    /// Delivery is uncertain for the events after `report`, up to and including this one: a previous gateway
+    /// may have sent them without recording it.
     pub doubtful: ReportSeq,
-    /// Client messages below this MsgSeqNum went to a gateway that never reported their outcome.
+    /// Client messages with a MsgSeqNum below this one may be *orphaned*: sent to a gateway that never
+    /// reported their outcome. If the client resends them, they must not be executed as new.
     pub orphaned_below: u32,
 }
 
@@ -65,9 +68,9 @@ pub struct Session {
     pub owner: Option<Owner>,
     /// The MsgSeqNum (FIX 34) expected next from the client; 0 if it never logged on.
     pub next_client_seq: u32,
-    /// The report number of the session's last event; 0 before the first. It restarts only when it nears its
-    /// limit. Resetting the FIX sequence numbers does not require a restart, because the gateway counts on
-    /// from that logon's report number.
+    /// The number of the last event addressed to this session (its *report number*); 0 before the first. This
+    /// per-session counter is independent of the FIX sequence numbers and keeps counting when they are reset.
+    /// It restarts only when it nears its limit.
     pub last_report: ReportSeq,
     /// The participant; 0 for none.
     pub participant: ParticipantId,
@@ -80,8 +83,9 @@ pub struct Session {
     pub comp_id: CompId,
 }
 
-/// A sentinel for [`DeliveryState::orphaned_below`]: all messages are orphaned up to the next logon that
-/// carries a FIX MsgSeqNum.
+/// A sentinel for [`DeliveryState::orphaned_below`], the MsgSeqNum below which a client's messages have an
+/// unknown outcome. A binary logon has no MsgSeqNum to set that bound, so all messages count as unknown until
+/// the next FIX logon supplies one.
 const UNTIL_NEXT_LOGON: u32 = u32::MAX;
 
 /// Whether to treat `client_seq` as a FIX MsgSeqNum. Binary logons send 0 and, since rules version 7, leave
@@ -116,8 +120,9 @@ impl Session {
         if delivery.orphaned_below == UNTIL_NEXT_LOGON && rules.keeps_fix_numbers() {
             delivery.orphaned_below = sent_below;
         }
-        // After a takeover, or if no watermark has been committed since numbers were last skipped, the
-        // previous owner has not reported the outcome of the client's earlier messages.
+        // Mark the client's earlier messages as orphaned (outcome unknown) if the previous gateway never
+        // reported on them. That is so if this logon takes the session over from it, or if no delivery
+        // watermark has been committed since an earlier logon skipped MsgSeqNums.
         if taken_over || delivery.numbered > delivery.marked {
             delivery.orphaned_below = delivery.orphaned_below.max(sent_below);
         }
@@ -133,8 +138,8 @@ impl Session {
         delivery
     }
 
-    /// Resets both sequence numbers to 1 for the next logon. Also clears the owner, so that a late command
-    /// from the previous owner cannot restore the old numbers.
+    /// Resets both sequence numbers to 1 for the next logon. Also takes the session away from the gateway
+    /// that owns it, so that a late command from that gateway cannot restore the old numbers.
     fn begin_numbers(&mut self, now: Nanos) {
         let (last, was_owned) = (self.last_report, self.owner.take().is_some());
         if let Some(delivery) = &mut self.told {
@@ -165,9 +170,9 @@ const fn is_for_gateways(kind: EventKind) -> bool {
     )
 }
 
-/// All sessions, indexed by session id. Id 0 means no session. An out-of-range id can never log on, and
-/// responses to it have report number 0. So do the events of an API key that are not addressed to an agent
-/// session.
+/// All sessions, indexed by session id. Id 0 means no session, and an out-of-range id can never log on. Each
+/// session numbers its events from 1. An event gets the number 0 if its session id is not in this table,
+/// which includes an API key's events unless they go to the session that acts for the key.
 #[derive(Clone, Debug)]
 pub(crate) struct Sessions {
     sessions: Registry<Session>,
@@ -289,8 +294,8 @@ impl Sessions {
             && entry.next_client_seq <= 1
             && numbers == SequenceNumberRequest::Asked
         {
-            // Either the delivery state already exists, or the session has never logged on. In the latter
-            // case the client has received nothing, so start delivery at the first report.
+            // If the session has no delivery state yet, this is its first logon. The client has then received
+            // nothing, so deliver every report from the first one on.
             entry.told.get_or_insert_default();
         }
         let before = entry.owner.replace(owner);
@@ -312,8 +317,9 @@ impl Sessions {
         entry.next_client_seq = if client_seq == expected { next } else { expected };
         let taken_over = before.is_some_and(|before| before != owner);
         let mut delivery = entry.begin_delivery(command, rules, taken_over, expected);
-        // We reset the sequence numbers but the client did not. Mark its earlier messages as orphaned, so
-        // that they are not executed as new if it resends them.
+        // The exchange has reset the sequence numbers, but the client has not, so the gateway will see a gap
+        // and ask for a resend. Mark the messages before this Logon as orphaned, so that they are not
+        // executed again as new.
         if now.is_some() && entry.numbers_began != Nanos(0) && expected == 1 && client_seq > 1 {
             delivery.orphaned_below = delivery.orphaned_below.max(client_seq);
             entry.told = Some(delivery);
@@ -330,16 +336,17 @@ impl Sessions {
         true
     }
 
-    /// Records the owner's delivery watermark. A late watermark from a previous owner is ignored. So is one
-    /// below the highest known MsgSeqNum, because its sender has not yet learned that other gateways held the
-    /// session in between.
+    /// Records a delivery watermark: how far the gateway has sent this session's reports, and the outbound
+    /// MsgSeqNum that it has reached. The watermark is ignored if that gateway does not own the session. It
+    /// is also ignored if its MsgSeqNum is below the highest known one, which happens when the gateway has
+    /// regained the session but has not yet learned that others held it in between.
     pub(crate) fn mark(&mut self, command: &SessionMark, owner: Owner) {
         if let Some(entry) = self.get_mut(command.session)
             && entry.owner == Some(owner)
             && let Some(delivery) = &mut entry.told
             && delivery.numbered <= command.numbered
         {
-            // An event that does not exist yet cannot have been sent.
+            // Cap the watermark at the session's last report, since the gateway cannot have sent a later one.
             let report = { command.told }.min(entry.last_report);
             let (marked, numbered) = (command.numbered, command.numbered);
             *delivery = DeliveryState {
@@ -365,8 +372,9 @@ impl Sessions {
         }
     }
 
-    /// Whether a logon with MsgSeqNum `client_seq` may reset the sequence numbers in the session day that
-    /// began at `since`. This is allowed once per day, and only if the client has reset its own numbers.
+    /// Whether a logon may trigger the daily reset of the session's sequence numbers. They must not have been
+    /// reset since the day began at `since`, and the client must have reset its own, which shows as a
+    /// `client_seq` lower than expected.
     pub(crate) fn may_begin_numbers(&self, session: SessionId, client_seq: u32, since: Nanos) -> bool {
         let known = self.get(session);
         known.is_some_and(|known| client_seq < known.next_client_seq && known.numbers_began < since)
@@ -432,8 +440,8 @@ impl Sessions {
     }
 
     /// If the gateway instance `from` owns the session, records the request's MsgSeqNum and returns true.
-    /// Otherwise the caller rejects the request, and its MsgSeqNum is marked as orphaned so that a resend is
-    /// not accepted later.
+    /// Otherwise returns false, and the caller must reject the request. Its MsgSeqNum is then recorded in
+    /// `orphaned_below`, so that the request is not executed if the client resends it later.
     #[inline(always)]
     pub(crate) fn accept_message(&mut self, session: SessionId, from: Owner, client_seq: u32) -> bool {
         if self.agent_of(session).is_some() {
@@ -472,8 +480,8 @@ impl Sessions {
             Some(entry) => {
                 let before = entry.last_report;
                 entry.last_report = before.next();
-                // The client never sees gateway-only events. If it was up to date, advance the delivery
-                // watermark past this one.
+                // Some events are meant only for the gateway and never reach the client. If all earlier
+                // events have been delivered, count such an event as delivered too.
                 if let Some(delivery) = &mut entry.told
                     && is_for_gateways(B::KIND)
                     && delivery.report == before
@@ -493,8 +501,9 @@ impl Sessions {
         self.copy_last(events, session);
     }
 
-    /// Reports a transfer in compact form. Appends it to the last event if that is a compact event for the
-    /// same session and request, and otherwise starts a new one.
+    /// Reports a transfer in a compact event, which packs several transfers together. Appends to the last
+    /// event if that is a compact event for the same session and client request, and otherwise starts a new
+    /// one.
     #[inline]
     pub(crate) fn report_compactly(
         &mut self,

@@ -15,7 +15,8 @@ use wire::{AccountId, AccountName, ClOrdId, CurrencyId, Money, Nanos, Participan
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
 records! {
-    /// Written in account id order without gaps, so the id is implicit.
+    /// An account that was opened by name. The records are written in account id order without gaps, so the
+    /// id is implicit.
     OpenedAccountRecord { participant: ParticipantId, name: AccountName, }
     AccountStatusRecord { account: AccountId, status: AccountStatus, overdraft: Overdraft, }
     EvictedRecord { last: Seq, }

@@ -18,7 +18,8 @@ records! {
         length: u16,
     }
 
-    /// An order whose fees are not those of its instrument's tier 0.
+    /// The fee rates of an open order. Written only if they differ from its instrument's default rates (fee
+    /// tier 0).
     OrderFeesRecord {
         order: OrderId,
         fees: Fees,
@@ -123,8 +124,8 @@ impl Exchange {
 
     fn restore_market(&mut self, id: InstrumentId, bytes: &[u8]) -> Option<()> {
         let terms = self.instruments.get(id)?.terms;
-        // The grid must equal the instrument's tick, because the orders have already been restored with
-        // ladder keys based on that tick.
+        // The restored price step (`grid`) must equal the tick size in the instrument's own record, because
+        // the orders are already in the book, at prices counted in that tick.
         let market =
             MarketTerms::read(Attachments::read(bytes)?).filter(|market| market.grid == { terms.tick })?;
         let base_digits = base_digits(&terms, market.base, &self.accounts)?;

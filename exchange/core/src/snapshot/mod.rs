@@ -124,7 +124,7 @@ records! {
     EvictedRecord { up_to: Seq, any: Flag, }
     UseRecord { used_at: Seq, }
     LostIdRecord { order: OrderId, }
-    /// A session's latest reassignment. Sorted by session id.
+    /// The command that last reassigned a session from one participant to another. Sorted by session id.
     MovedSessionRecord { session: SessionId, by: Seq, at: Nanos, }
     DropCopyRecord { session: SessionId, scope: MassScope, subject: u32, }
     PartyRecord { order: OrderId, session: SessionId, account: AccountId, holding: u32, cl_ord_id: ClOrdId, rate: i32, fee: Money, }

@@ -317,8 +317,9 @@ impl Exchange {
             }
             Some(())
         })?;
-        // Dangling redirects are valid since rules version 3: a closed order's last ClOrdID may be evicted
-        // before a ClOrdID that redirects to it.
+        // Link each superseded or cancel-request ClOrdID to its order's last ClOrdID. A missing target is an
+        // error only before rules version 3. Since then, a closed order's last ClOrdID may have been evicted
+        // before the others.
         if self.cl_ord_ids.link_redirects() || self.rules.forgets_old_ids() {
             Ok(())
         } else {

@@ -182,8 +182,8 @@ impl Exchange {
         )
     }
 
-    /// Writes the ClOrdID eviction state: the watermark, when each stored ClOrdID was used, and which orders
-    /// have lost one.
+    /// Writes the ClOrdID eviction state: the watermark, when each stored ClOrdID was used, and the open
+    /// orders of which an earlier ClOrdID has been evicted.
     fn write_evicted(&self, to: &mut impl Write) -> io::Result<()> {
         let Evicted { up_to, any } = self.cl_ord_ids.evicted;
         write_section(to, std::iter::once(EvictedRecord { up_to, any: any.into() }))?;

@@ -23,7 +23,8 @@ impl OwnCommand {
     }
 }
 
-/// A summary of a log frame, limited to what an agenda needs.
+/// A summary of a log frame, limited to what an `Agenda` needs to decide which commands the sequencer should
+/// originate.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Logged {
     /// The start of an epoch, or the activation of rules.
@@ -37,7 +38,7 @@ pub enum Logged {
         /// Whether a sequencer originated the command, as opposed to an operator.
         is_own: bool,
     },
-    /// Any other frame, or a run of such frames.
+    /// Any other frame, or several consecutive ones.
     Other,
 }
 
@@ -64,11 +65,12 @@ impl Logged {
 /// Describes the log that a new leader inherits.
 #[derive(Clone, Copy, Debug)]
 pub struct Takeover<'a> {
-    /// The adopted frames after the commit index. A later leader may still truncate them.
+    /// The inherited frames that are not yet known to be committed. A later leader may still truncate them.
     pub adopted: &'a [Logged],
     /// The active rules.
     pub rules: Rules,
-    /// See [`cluster::StreamState::founding_commands`].
+    /// How many of the commands that write the initial configuration are already in the log. See
+    /// [`cluster::StreamState::founding_commands`].
     pub founded: usize,
     /// The log's last timestamp, or the current time if the log is new.
     pub since: Nanos,
@@ -77,7 +79,8 @@ pub struct Takeover<'a> {
 /// Supplies the commands that the leader originates for an application. Every sequencer, including a standby,
 /// keeps its agenda up to date from the committed log. The default methods produce no commands.
 pub trait Agenda: Debug + Send {
-    /// Resets the agenda to a snapshot's [definitions](crate::Machine::definitions), which may be empty.
+    /// Resets the agenda's state from the reference data stored in a snapshot (its
+    /// [definitions](crate::Machine::definitions)), which may be empty.
     fn restore(&mut self, _definitions: &[u8]) {}
 
     /// Applies the next committed frame.
@@ -89,18 +92,20 @@ pub trait Agenda: Debug + Send {
         Vec::new()
     }
 
-    /// The time of the next scheduled step. Until that step is sequenced, all frames get earlier timestamps.
+    /// The time at which the next scheduled command, such as a market open, is due. Until that command is
+    /// sequenced, the sequencer keeps the timestamps of all other frames below this time.
     fn barrier(&self) -> Nanos {
         Nanos(u64::MAX)
     }
 
-    /// Removes and returns the next due step with its scheduled time. The caller must sequence it.
+    /// Removes and returns the next scheduled command that is due, with its scheduled time. The caller must
+    /// sequence it.
     fn poll_step(&mut self, _time: Nanos) -> Option<(Nanos, OwnCommand)> {
         None
     }
 
-    /// The next group of commands to sequence back to back, if it fits. `uncommitted` is the current number
-    /// of uncommitted frames, and `limit` the maximum.
+    /// The next group of commands that must be sequenced consecutively, if the log has capacity for the whole
+    /// group. `uncommitted` is the current number of uncommitted frames, and `limit` the maximum.
     fn poll_commands(&mut self, _time: Nanos, _uncommitted: usize, _limit: usize) -> Option<Vec<OwnCommand>> {
         None
     }

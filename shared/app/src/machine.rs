@@ -96,8 +96,8 @@ pub trait Machine: Executor + Debug + Send + 'static {
     fn restore(self, from: &mut impl Read) -> Result<Self, RestoreError<Self::StateError>>;
 
     /// Checks that a new snapshot can be restored, before it replaces an older one. This runs in the child
-    /// process that wrote the snapshot. The default leaves the check to the file's hashes, so that it needs
-    /// no memory for a second state.
+    /// process that wrote the snapshot. The default implementation checks nothing and relies on the file's
+    /// checksums, which avoids the memory for a second copy of the state.
     ///
     /// # Errors
     /// [`Machine::restore`] would fail.
@@ -110,9 +110,10 @@ pub trait Machine: Executor + Debug + Send + 'static {
         *Self::SNAPSHOT_VERSIONS.end()
     }
 
-    /// Encodes the events that bootstrap nodes which start from a snapshot without restoring the machine,
-    /// such as gateways and sequencers. The events carry the given cause and timestamp. `next` is the number
-    /// of the first event after the snapshot.
+    /// Encodes the current reference data as a list of events, to be stored in a snapshot. Gateways and
+    /// sequencers that start from the snapshot read these events instead of restoring the whole machine. The
+    /// events carry the given originating position (`cause`) and timestamp. `next` is the number of the first
+    /// event after the snapshot.
     fn definitions(&self, _cause: Position, _timestamp: Nanos, _next: Outbound) -> Vec<u8> {
         Vec::new()
     }
@@ -160,8 +161,9 @@ pub enum RestoreError<E> {
     Io(io::Error),
     /// The snapshot does not contain a valid state. An older snapshot may still work.
     Invalid(E),
-    /// The snapshot was written with different [deciding values](Machine::deciding_values), so this engine
-    /// would compute different outcomes from the log. The engine stops.
+    /// The snapshot was written with different values for the [settings that affect
+    /// outcomes](Machine::deciding_values), so this engine would compute different outcomes from the log. The
+    /// engine stops.
     OtherConfig(E),
 }
 
@@ -230,7 +232,8 @@ pub enum Misreading {
     All,
 }
 
-/// Fault injection: for how long an engine process misreads orders that are marked by their ClOrdID.
+/// Fault injection: for how long an engine process deliberately executes orders incorrectly if their ClOrdID
+/// has a special prefix.
 #[cfg(lockstep_planted)]
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PlantedMisreading {

@@ -16,15 +16,15 @@ pub const MARK_EVERY: u64 = 1024;
 /// The number of digest samples retained. The oldest is evicted first.
 pub const MARKS_KEPT: usize = 32;
 
-/// The running digest at one position. Two engines at the same position (chain included) must have the same
-/// mark.
+/// A sample of the running digest at one log position. Two engines that reach the same position (including
+/// its chain hash) must record the same sample; otherwise they have diverged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Mark {
     /// The position.
     pub at: Position,
     /// The digest of everything up to here, including the events.
     pub digest: Digest,
-    /// The outbound number of the next event.
+    /// The sequence number that the next event will get in the event stream.
     pub outbound: Outbound,
 }
 
@@ -35,7 +35,7 @@ pub struct ReplicaCheckpoint {
     pub position: Position,
     /// The running digest at this position.
     pub digest: Digest,
-    /// The outbound number of the next event.
+    /// The sequence number that the next event will get in the event stream.
     pub outbound: Outbound,
     /// The state that a sequencer needs to continue the log from this position.
     pub ledger: StreamState,
@@ -85,7 +85,7 @@ pub struct Replica<S> {
     digest: Digest,
     stream_state: StreamState,
     marks: [Mark; MARKS_KEPT],
-    /// Number of marks ever set; the newest is at `(marks_set - 1) % MARKS_KEPT`.
+    /// The total number of digest samples (marks) recorded; the newest is at `(marks_set - 1) % MARKS_KEPT`.
     marks_set: usize,
 }
 
@@ -106,8 +106,8 @@ impl<S: Executor> Replica<S> {
         }
     }
 
-    /// Creates a replica that resumes after a checkpoint. Its only mark is the one at the checkpoint's
-    /// position.
+    /// Creates a replica that resumes after a checkpoint. Its history of digest samples starts with one
+    /// sample, at the checkpoint's position.
     #[must_use]
     pub fn restore(machine: S, mut events: EventSink, checkpoint: ReplicaCheckpoint) -> Self {
         let ReplicaCheckpoint { position, digest, outbound, ledger: stream_state } = checkpoint;
@@ -220,7 +220,8 @@ impl<S: Executor> Replica<S> {
         self.position
     }
 
-    /// The running digest of positions (whose chain covers the commands) and events.
+    /// The running hash of all executed positions and their events. It covers the commands too, through each
+    /// position's chain hash.
     #[must_use]
     pub fn digest(&self) -> Digest {
         self.digest
@@ -239,7 +240,7 @@ impl<S: Executor> Replica<S> {
         ReplicaCheckpoint { position, digest, outbound: self.outbound(), ledger: self.stream_state.clone() }
     }
 
-    /// The outbound number of the next event.
+    /// The sequence number that the next event will get in the event stream.
     #[must_use]
     pub fn outbound(&self) -> Outbound {
         self.events.outbound()
@@ -290,7 +291,7 @@ impl<S: Executor> Replica<S> {
         }
     }
 
-    /// The last [`MARKS_KEPT`] marks, oldest first.
+    /// The last [`MARKS_KEPT`] samples of the running digest, oldest first.
     pub fn marks(&self) -> impl Iterator<Item = Mark> {
         let kept = self.marks_set.min(MARKS_KEPT);
         (self.marks_set - kept..self.marks_set).map(|at| self.marks[at % MARKS_KEPT])

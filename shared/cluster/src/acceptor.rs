@@ -65,11 +65,11 @@ pub enum PrepareOutcome {
 /// Tells the logger where to start following a new leader's session (the frame stream of its epoch).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SessionStart {
-    /// The epoch of the session.
+    /// The new leader's epoch.
     pub epoch: Epoch,
     /// The first frame to request.
     pub from: Seq,
-    /// A promise that must be synced before frames of the session are accepted.
+    /// A new promise, if any, that the logger must sync to disk before it accepts frames from the new leader.
     pub promise: Option<Promise>,
 }
 
@@ -85,7 +85,7 @@ pub enum FrameAction {
     /// The log diverges at an earlier frame. Request the leader's stream again, starting at this sequence
     /// number.
     RewindTo(Seq),
-    /// The frame belongs to no history that this logger may accept.
+    /// Discard the frame: it is not the next frame of a leader that this logger may follow.
     Reject,
 }
 
@@ -105,7 +105,8 @@ struct Session {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Acceptor {
     promise: Promise,
-    /// The session being followed, if any. It always belongs to the promised epoch.
+    /// The progress through the frame stream of the leader being followed, if any. That leader's epoch is
+    /// always the promised one.
     session: Option<Session>,
 }
 
@@ -122,14 +123,15 @@ impl Acceptor {
         self.promise
     }
 
-    /// The epoch of the followed session.
+    /// The epoch of the leader that the logger follows, if any.
     #[must_use]
     pub fn session(&self) -> Option<Epoch> {
         self.session.map(|session| session.epoch)
     }
 
     /// Handles a sequencer's request for a promise. The caller responds with the last position of the log
-    /// once the promise is synced. From now on no frame of an older session is accepted.
+    /// once the promise is synced. After a new promise, the logger accepts no more frames from the leaders of
+    /// earlier epochs.
     pub fn handle_prepare(&mut self, epoch: Epoch, nonce: u64) -> PrepareOutcome {
         let requested = Promise { epoch, nonce };
         if epoch > self.promise.epoch {
@@ -168,7 +170,7 @@ impl Acceptor {
         Some(SessionStart { epoch, from, promise })
     }
 
-    /// Decides what to do with the next received frame of the session.
+    /// Decides what to do with the next frame received from the current leader.
     pub fn handle_frame(&mut self, frame: &impl StampedFrame, log: &impl LogView) -> FrameAction {
         let Some(session) = &mut self.session else { return FrameAction::Reject };
         let at = frame.position();
@@ -197,7 +199,7 @@ impl Acceptor {
         }
     }
 
-    /// The next expected frame of the followed session.
+    /// The sequence number of the next frame expected from the current leader, if the logger follows one.
     #[must_use]
     pub fn next_expected(&self) -> Option<Seq> {
         self.session.map(|session| session.next)
@@ -212,8 +214,8 @@ impl Acceptor {
     }
 
     /// The position that the logger may acknowledge when its log ends at `last`. Returns `None` until the log
-    /// reaches the followed epoch. Only then does it contain that epoch's `EpochStart`, whose chain hash
-    /// proves that the whole prefix matches the leader's.
+    /// contains a frame from the current leader's epoch. Only then does the log contain that epoch's
+    /// `EpochStart`, whose chain hash proves that all earlier frames match the leader's.
     #[must_use]
     pub fn acknowledgeable(&self, last: Position) -> Option<Position> {
         let session = self.session?;
@@ -232,7 +234,8 @@ impl Acceptor {
         (last.epoch == session.epoch).then_some(last)
     }
 
-    /// Whether the log may be served to followers of this epoch's session.
+    /// Whether the logger may serve its log to nodes that follow the leader of `epoch`. It may if it follows
+    /// that leader too, and its log (which ends at `last`) has reached that epoch.
     #[must_use]
     pub fn may_serve_session(&self, epoch: Epoch, last: Position) -> bool {
         self.session() == Some(epoch) && last.epoch == epoch
@@ -246,11 +249,13 @@ impl Acceptor {
     }
 }
 
-/// The first frame of a session to request: the earliest one at which the log and the history can differ.
+/// The first frame to request from the new leader of `epoch`. `parent` is the last frame that the leader
+/// inherited. If this frame turns out not to follow the logger's own log, the logger backs up from here.
 fn first_frame_to_compare(epoch: Epoch, parent: Position, log: &impl LogView) -> Seq {
     let last = log.last();
     if last.epoch == epoch {
-        // Only one process leads in an epoch, so the log is a prefix of its history.
+        // The log already ends in this epoch. Only one process leads in an epoch, so the log is a prefix of
+        // that leader's log.
         return last.seq.next();
     }
     if planted(Fault::CompareSeqOnly) {

@@ -34,7 +34,7 @@ pub struct Grant {
     pub opening: CommitStart,
     /// Whether the adopted log is known to contain all acknowledged frames.
     pub adopted: AdoptedHistory,
-    /// Whether the control log has recorded the start of the epoch.
+    /// Whether the supervisors have recorded the start of the epoch in their Raft log (the control log).
     pub started: bool,
 }
 
@@ -95,7 +95,7 @@ pub enum CandidateAction {
         /// The last position to fetch.
         upto: Position,
     },
-    /// Begin the epoch: the candidate holds the complete adopted history.
+    /// Begin the epoch. The candidate has every frame of the log that it chose to continue.
     BeginEpoch {
         /// The last position of the adopted history.
         parent: Position,
@@ -141,7 +141,8 @@ pub struct Candidacy {
 }
 
 impl Candidacy {
-    /// Creates a candidate that has the log up to `committed`. That prefix is part of any log it can adopt.
+    /// Creates a candidate that already has the log up to `committed`. Those frames are committed, so they
+    /// are part of whichever logger's log the candidate chooses to continue.
     #[must_use]
     pub fn new(grant: Grant, committed: Position, timeouts: CandidateTimeouts, now: Nanos) -> Self {
         Self {
@@ -201,8 +202,9 @@ impl Candidacy {
             CandidateState::Fetching { holder, last_frame, .. }
                 if now.since(last_frame) >= self.timeouts.fetch =>
             {
-                // The holder stopped responding. Discard its response and wait for a quorum without it. Also
-                // roll back what was fetched, which may not be part of the log adopted next.
+                // The logger whose log is being fetched has stopped responding. Discard its promise and wait
+                // for a quorum without it. Also roll back the frames fetched so far, because the log chosen
+                // next may not contain them.
                 self.responses.remove(&holder);
                 self.held = self.committed;
                 self.state = CandidateState::Requesting;

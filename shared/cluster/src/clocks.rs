@@ -14,8 +14,8 @@ pub const CLOCK_TOLERANCE: Nanos = Nanos::from_millis(500);
 /// The smallest detectable step of the system clock. Anything smaller is indistinguishable from the jitter of
 /// reading two clocks.
 const SMALLEST_STEP: Nanos = Nanos::MILLI;
-/// The number of clock readings kept per logger. A logger needs a full set before it can contradict this
-/// node's clock or confirm a clock step.
+/// The number of clock readings kept per logger. Until this many have arrived, a logger's clock cannot be
+/// used to declare this node's clock wrong, or to confirm a jump of the system clock.
 const READINGS: usize = 5;
 /// A logger's clock readings expire after this many heartbeat intervals without a heartbeat.
 const EXPIRES_AFTER: u64 = 40;
@@ -69,7 +69,8 @@ impl fmt::Display for ClockOffset {
     }
 }
 
-/// The last readings of a logger's clock, as offsets to `now`.
+/// The most recent readings of a logger's clock, each stored as an offset from this process's monotonic
+/// clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Readings {
     token: u64,
@@ -91,8 +92,8 @@ impl Readings {
     }
 }
 
-/// Tracks the loggers' clocks to decide whether this node's time is trustworthy and which steps of the system
-/// clock to adopt.
+/// Tracks the loggers' clocks, to decide whether this node's time is trustworthy and whether to follow a jump
+/// (step) of its system clock.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct HostClocks {
     tolerance: Nanos,
@@ -102,7 +103,8 @@ pub struct HostClocks {
     /// The loggers on this node's host.
     local: Vec<NodeId>,
     readings: BTreeMap<NodeId, Readings>,
-    /// The system's clock, the adopted time and the majority's time, each as an offset to `now`.
+    /// Three offsets from this process's monotonic clock: to the system clock, to the time that this node
+    /// uses for timestamps, and to the time on which a majority of the loggers agrees.
     system: ClockOffset,
     adopted: ClockOffset,
     majority: Option<ClockOffset>,
@@ -134,8 +136,8 @@ impl HostClocks {
         }
     }
 
-    /// Sets the voting loggers from the latest grant. After an operator has accepted a loss, they can be a
-    /// subset of the configured loggers.
+    /// Sets the voting loggers to those of the most recently granted epoch. They can be a subset of the
+    /// configured loggers, if an operator has chosen to continue without some that were lost.
     pub fn set_voters(&mut self, voters: impl Iterator<Item = NodeId>) {
         self.voters.clear();
         self.voters.extend(voters);
@@ -182,8 +184,9 @@ impl HostClocks {
 
         let step = system.minus(self.adopted).size();
         if step > SMALLEST_STEP {
-            // Loggers on this host share its system clock, so a large step away from a confirmed time also
-            // needs the support of another host.
+            // The system clock has jumped. Follow it only if a majority of the loggers agrees with the new
+            // time. Loggers on this host share the clock and always agree, so a large jump away from a
+            // confirmed time also needs the agreement of a logger on another host.
             let (agreeing, has_other_host) = self.support(now, system);
             let is_harmless = step <= self.tolerance || !self.is_confirmed;
             if agreeing >= needed && (has_other_host || is_harmless) || planted(Fault::AdoptAnyStep) {
@@ -235,14 +238,15 @@ impl HostClocks {
         self.hears_majority
     }
 
-    /// The offset to add to `now` for timestamps: the sum of the system clock steps that a majority has
-    /// confirmed.
+    /// The offset to add to this process's monotonic clock to get timestamps. It is the sum of the jumps of
+    /// the system clock that a majority of the loggers has confirmed.
     #[must_use]
     pub fn adopted(&self) -> ClockOffset {
         self.adopted
     }
 
-    /// The offset from `now` to the majority's time, or `None` if no majority agrees.
+    /// The offset from this process's monotonic clock to the time on which a majority of the loggers agrees,
+    /// or `None` if no majority agrees.
     #[must_use]
     pub fn majority(&self) -> Option<ClockOffset> {
         self.majority
@@ -254,7 +258,8 @@ impl HostClocks {
         self.majority.map(|majority| self.system.minus(majority))
     }
 
-    /// The step of the system clock that has not been adopted, or 0 if there is none.
+    /// How far the system clock has jumped away from the time that this node uses for timestamps, while the
+    /// loggers have not confirmed that jump; 0 if there is no such jump.
     #[must_use]
     pub fn pending_step(&self) -> ClockOffset {
         Some(self.system.minus(self.adopted)).filter(|step| step.size() > SMALLEST_STEP).unwrap_or_default()

@@ -17,15 +17,16 @@ use wire::{Ack, Command, Epoch, Frame, Position, Seq};
 /// is, until the epoch's first frame arrives.
 const MAX_EARLY_ACKS: usize = 16;
 
-/// An epoch's voters and opening frame. A node that joins mid-epoch needs them to apply the commit rule.
+/// An epoch's voting loggers, and the frame from which commits can start in it. A node that joins mid-epoch
+/// has not seen the epoch's first frames, and needs this to compute the commit index.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct EpochInfo {
     /// The epoch.
     pub epoch: Epoch,
     /// The sequence number of its first frame.
     pub seq: Seq,
-    /// The epoch's opening frame, if known. Nothing commits in the epoch until a majority has acknowledged
-    /// it.
+    /// The sequence number of the epoch's opening frame (`EpochStart`, or `EpochOpen` if the voters changed),
+    /// if known. Nothing commits in the epoch until a majority has acknowledged it.
     pub opens_at: Option<Seq>,
     /// The loggers that vote in it.
     pub electorate: Electorate,
@@ -53,8 +54,8 @@ pub struct CommitTracker {
     electorate: Electorate,
     /// The sequence number of the epoch's first frame, once it is known.
     start: Option<Seq>,
-    /// The epoch's opening frame, once known. Nothing commits in the epoch until a majority has acknowledged
-    /// it.
+    /// The sequence number of the epoch's opening frame (`EpochStart`, or `EpochOpen` if the voters changed),
+    /// once known. Nothing commits in the epoch until a majority has acknowledged it.
     opens_at: Option<Seq>,
     /// The highest acknowledgement of each voter in this epoch. The network can reorder them.
     acked: BTreeMap<Voter, Seq>,
@@ -154,8 +155,8 @@ impl CommitTracker {
         self.epoch
     }
 
-    /// Whether the epoch's opening frame is committed, which also commits the whole log that the epoch
-    /// adopted.
+    /// Whether the epoch has committed its opening frame (`EpochStart`, or `EpochOpen` if the voters
+    /// changed). That also commits all frames inherited from earlier epochs.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.opens_at.is_some_and(|opens_at| self.committed >= opens_at)

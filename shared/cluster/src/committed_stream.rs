@@ -44,8 +44,8 @@ pub struct CommittedStream<T> {
 }
 
 impl<T> CommittedStream<T> {
-    /// Creates a follower that has the log up to `committed`. [`holds`](Self::holds) can check the last
-    /// `remembered` positions.
+    /// Creates a follower that has the log up to `committed`. It keeps the chain hashes of the last
+    /// `remembered` frames, so that [`holds`](Self::holds) can tell whether a recent position is in the log.
     #[must_use]
     pub fn new(committed: Position, remembered: usize) -> Self {
         let mut recent_chains = RecentChains::new(remembered);
@@ -108,9 +108,10 @@ impl<T> CommittedStream<T> {
         Ok(())
     }
 
-    /// Appends a batch of the leader's frames. A run of consecutive requests from one gateway is released as
-    /// a unit. Only its last frame gets an item, because that frame's update
-    /// [supersedes](StreamUpdate::is_superseded) the others.
+    /// Appends a batch of the leader's frames. `item_of` creates the item to return when a frame commits. To
+    /// save work, it is called only for the last of several consecutive client requests from one gateway,
+    /// because that frame's effect on the sequencing state [overwrites](StreamUpdate::is_superseded) that of
+    /// the others. Those frames are then released together.
     ///
     /// # Errors
     /// A frame does not follow the previous one. The stream must not be used afterwards.
@@ -142,8 +143,9 @@ impl<T> CommittedStream<T> {
         Ok(())
     }
 
-    /// Appends a frame of a log that a candidate has adopted; it will commit in the new epoch. The caller
-    /// must have checked that it follows the previous frame.
+    /// Appends a frame that this sequencer, as a candidate for leader, has fetched from the most up-to-date
+    /// logger. The frame will commit in the new epoch. The caller must have checked that it follows the
+    /// previous frame.
     pub fn adopt(&mut self, position: Position, item: T) {
         assert!(position.seq == self.last().seq.next(), "{position} is adopted after {}", self.last());
         self.pending.push_back((position, item));

@@ -28,8 +28,9 @@ pub enum ControlRecord {
         sequencer: NodeId,
         /// Identifies the sequencer's process.
         nonce: u64,
-        /// Empty except on a cold start, where all of these loggers must promise and become the new voters.
-        /// Replacing an existing voter set this way requires an operator's `Recover`.
+        /// Normally empty. On a cold start, when there is no quorum of previous voters to ask, this lists the
+        /// loggers that become the new voters, all of which must promise. If the cluster already has voters,
+        /// an operator must first have approved this list with a `Recover` record.
         cold_start_voters: Vec<Voter>,
         /// Why a new epoch is needed.
         why: ChangeReason,
@@ -41,11 +42,13 @@ pub enum ControlRecord {
         /// Identifies the sequencer process that leads the epoch.
         nonce: u64,
     },
-    /// Issues a new incarnation to a gateway process, or to a logger whose log is empty or cannot be trusted.
+    /// Issues a new incarnation number to a newly started gateway process, or to a logger whose log is empty
+    /// or cannot be trusted. The new number distinguishes the node's messages from those sent under its
+    /// earlier numbers.
     IssueIncarnation {
         /// The node.
         node: NodeId,
-        /// Identifies its process.
+        /// Identifies the node's process.
         token: u64,
         /// The highest incarnation that the node had before.
         above: Incarnation,
@@ -59,7 +62,8 @@ pub enum ControlRecord {
         /// The epoch in which it caught up.
         epoch: Epoch,
     },
-    /// Appoints a new hot engine, or records that the successor has taken over.
+    /// Appoints a new hot (active) engine, or records that its designated standby, the successor, has taken
+    /// over by itself.
     HotEngine {
         /// The expected current term. The record has no effect if the actual one differs, unless it records a
         /// takeover.
@@ -94,12 +98,13 @@ pub enum ControlRecord {
     Instruction(AcceptedInstruction),
     /// Opens a dispute: two engines have different states.
     Dispute {
-        /// The number of the dispute: the next one after the last dispute, which must be settled.
+        /// The dispute's number. The record has no effect unless this is one more than the previous dispute's
+        /// number and that dispute is settled.
         number: u64,
         /// The engines and the position.
         dispute: Dispute,
     },
-    /// Settles the open dispute.
+    /// Closes the open dispute (two engines with different states), and fences the engines that were wrong.
     Settle {
         /// The number of the dispute.
         number: u64,
@@ -110,7 +115,8 @@ pub enum ControlRecord {
     Demote {
         /// The logger and its incarnation.
         voter: Voter,
-        /// The epoch in which the remaining voters caught up.
+        /// The epoch in which a majority of the remaining voters was seen to be caught up. The record has no
+        /// effect in any other epoch.
         epoch: Epoch,
     },
 }
@@ -161,7 +167,8 @@ pub trait ControlLog {
     fn propose(&mut self, record: ControlRecord);
     /// The next committed record. Returns each record once, in order, from the first one on.
     fn poll_applied(&mut self) -> Option<ControlRecord>;
-    /// Whether an earlier run of this supervisor had already applied the record that was polled last.
+    /// Whether the record that `poll_applied` last returned had already been applied before this supervisor
+    /// restarted, and is only being replayed.
     fn is_replaying(&self) -> bool {
         false
     }
@@ -184,8 +191,8 @@ pub struct ControlState {
     current_voters: Electorate,
     /// The loggers of the next epoch.
     next_voters: Electorate,
-    /// The voter being removed in the next epoch. It is reinstated if that epoch fails to start, because a
-    /// logger that the smaller voter set depends on may have failed.
+    /// The logger that loses its vote in the next epoch. If that epoch fails to start, the logger gets its
+    /// vote back: one of the remaining voters may have failed, leaving the smaller set without a majority.
     demoted: Option<Voter>,
     /// The surviving loggers that an operator has approved for recovery. Kept until an epoch starts with them
     /// or an ordinary epoch is granted.
@@ -281,8 +288,8 @@ impl ControlState {
         if last.is_some_and(|issued| issued.token == token) {
             return false;
         }
-        // A freshly created control log can have voters whose incarnations it did not issue. Stay above those
-        // too.
+        // If the control log was recreated, a voting logger can have an incarnation number that an earlier
+        // control log issued. The new number must exceed that one too.
         let voting = self.next_voters.incarnation_of(node).unwrap_or_default();
         let highest = last.map_or(Incarnation(0), |issued| issued.incarnation).max(above).max(voting);
         let incarnation = Incarnation(highest.0 + 1);
@@ -334,8 +341,9 @@ impl ControlState {
         valid
     }
 
-    /// Changes the hot engine. An appointment by the supervisors is a compare-and-set on the current term. A
-    /// takeover by the successor has already happened, so it only needs to outrank the recorded engine.
+    /// Changes the hot (active) engine. If the supervisors appoint it, the change applies only if the current
+    /// term is still `after`. If a standby has taken over by itself, the record only documents that fact, so
+    /// it applies whenever its (term, engine id) is higher than the recorded one.
     fn set_hot_engine(&mut self, after: Term, hot: HotEngine, why: ChangeReason) -> bool {
         let current = self.hot.map_or(Term(0), |hot| hot.term);
         let valid = match why {
@@ -371,7 +379,8 @@ impl ControlState {
         valid
     }
 
-    /// Opens a dispute, unless one is already open or either of its processes is fenced.
+    /// Opens a dispute between two engines whose states differ, unless one is already open or either engine
+    /// process has already been fenced.
     fn open_dispute(&mut self, number: u64, dispute: Dispute) -> bool {
         let Disputes { number: last, open, .. } = self.disputes;
         let fenced = dispute.between.iter().any(|process| self.is_fenced(process.engine, process.token));
@@ -392,7 +401,7 @@ impl ControlState {
         valid
     }
 
-    /// The state of all disputes.
+    /// The state of all disputes, in which two engines have computed different states from the same log.
     #[must_use]
     pub fn disputes(&self) -> &Disputes {
         &self.disputes
@@ -410,7 +419,7 @@ impl ControlState {
         self.grant.as_ref().map_or(Epoch(0), |grant| grant.epoch)
     }
 
-    /// The latest grant.
+    /// The most recent grant of an epoch to a sequencer.
     #[must_use]
     pub fn highest_grant(&self) -> Option<&Grant> {
         self.grant.as_ref()

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use wire::{Digest, NodeId, Position, Seq};
 
-/// An engine process and its running digest at the position of a dispute.
+/// One side of a dispute (two engines with different states): an engine process and its running digest at the
+/// log position where the two were compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct DisputedDigest {
     /// The engine.
@@ -44,7 +45,8 @@ impl Dispute {
     }
 }
 
-/// The result of replaying the log to settle a dispute. The engine replays into a second copy of its state.
+/// The result of an engine's replay of the log, which shows which of two diverged engines is wrong. The
+/// engine replays into a separate copy of the state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReplayFinding {
     /// The number of the dispute.
@@ -81,7 +83,8 @@ impl fmt::Display for DivergencePoint {
     }
 }
 
-/// An engine process that was found to be wrong. Its events are ignored for ever.
+/// An engine process whose state was found to differ from a replay of the log. Its events are permanently
+/// ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct FencedEngine {
     /// The engine.
@@ -94,7 +97,8 @@ pub struct FencedEngine {
     pub differs: DivergencePoint,
 }
 
-/// The state of all disputes. They are numbered from 1 on, and only one can be open at a time.
+/// The state of all disputes. A dispute arises when two engines compute different states from the same log.
+/// Disputes are numbered from 1, and only one can be open at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Disputes {
     /// The number of the last dispute; 0 before the first.

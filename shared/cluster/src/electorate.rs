@@ -1,4 +1,5 @@
-//! The loggers that vote. A vote belongs to one incarnation of a logger.
+//! The set of voting loggers. A vote belongs to one incarnation of a logger, that is, to one copy of its log:
+//! a logger that loses data gets a new incarnation number, and must catch up before it votes again.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -2,8 +2,8 @@
 
 use wire::{Incarnation, NodeId};
 
-/// One incarnation of a gateway. Each incarnation numbers its own commands, and the sequencer preserves that
-/// order.
+/// One incarnation of a gateway; each restart begins a new one. Each incarnation numbers its own commands,
+/// and the sequencer preserves that order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct GatewayInstance {
     /// The gateway.

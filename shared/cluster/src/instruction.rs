@@ -16,11 +16,12 @@ use wire::{
 /// The maximum validity of an instruction. It leaves enough time for the signature of a second operator.
 pub const MAX_VALIDITY: Nanos = Nanos(24 * 3_600 * Nanos::SECOND.0);
 
-/// Derives an id that distinguishes clusters with the same name, using the nonce of the control log's first
-/// grant.
+/// Derives an id that distinguishes clusters with the same name. `first_nonce` identifies the sequencer
+/// process that was granted the first epoch in the supervisors' Raft log (the control log).
 ///
-/// A restore starts a new control log, which loses the ids used to deduplicate instructions. It also changes
-/// this id, so instructions signed before the restore cannot be replayed.
+/// Restoring a backup starts a new control log, so the supervisors no longer know which instructions they
+/// have executed. The restore also changes this id, which prevents instructions signed before it from being
+/// replayed.
 #[must_use]
 pub const fn instance_id(cluster: u64, first_nonce: u64) -> u64 {
     cluster ^ first_nonce
@@ -117,9 +118,10 @@ impl AdminCommand {
 
     /// Returns the command with the second operator's approval attached.
     ///
-    /// A command without attachments is returned unchanged, because rules versions before 6 do not support
-    /// them and supervisors do not know which version is active. Since rules version 7, consoles and web
-    /// nodes attach a receipt to every command.
+    /// A command that has no attachments yet is returned unchanged. Rules versions before 6 do not support
+    /// attachments, and supervisors do not know which version is active, so they add one only if the command
+    /// already has some. Since rules version 7 every command does, because consoles and web nodes attach a
+    /// receipt.
     #[must_use]
     pub fn approved(&self, approval: &wire::operators::Approval) -> Self {
         if self.parts().1.is_empty() { self.clone() } else { self.with_value(approval) }
@@ -237,7 +239,8 @@ impl SignedInstruction {
     }
 
     /// Wraps this instruction in a `Propose` command, which stores it in the log until a second operator
-    /// approves it. The wrapper needs no signature besides the wrapped one.
+    /// approves it. The `Propose` command needs no signature of its own, since the instruction inside it is
+    /// signed.
     ///
     /// Returns `None` unless this is a command that can carry an approval: see [`AdminCommand::approved`].
     #[must_use]
@@ -317,7 +320,7 @@ pub enum InstructionRefusal {
         "node {0} has no vote: only loggers and supervisors are removed, and other nodes are just stopped"
     )]
     NoVoter(NodeId),
-    /// The other voting loggers could not continue alone.
+    /// The logger cannot be removed, because no majority of the other voters is running and caught up.
     #[error(
         "without node {0}, no majority of the voting loggers runs and holds every committed frame: start the others, and wait until `lockstep status --until settled` succeeds"
     )]

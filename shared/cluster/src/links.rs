@@ -13,7 +13,7 @@ pub const PROBE_INTERVAL: Nanos = Nanos::from_millis(250);
 /// The datagram sizes that common tunnels can carry. Each round probes one of them, in addition to the
 /// minimum and maximum sizes.
 const USUAL_LENGTHS: [usize; 4] = [1_422, 1_372, 1_232, 512];
-/// The rounds over which loss is measured.
+/// The number of recent probe rounds over which packet loss is measured.
 const ROUNDS: usize = 40;
 /// A full-size probe is expected to arrive at least once in this many rounds.
 const RECENT_ROUNDS: usize = 8;
@@ -27,12 +27,13 @@ const MAGIC: [u8; 8] = *b"LSprobe1";
 /// The size in bytes of a probe's fields and their checksum, without padding.
 const HEADER_LEN: usize = 32;
 
-/// A datagram of the control group that only tests the network. It is padded with zeros.
+/// A datagram that is sent to the cluster's control multicast group only to test the network. It is padded
+/// with zeros.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Probe {
     /// The cluster, by [`wire::cluster_id`].
     pub cluster: u64,
-    /// The node that probes for its host.
+    /// The sender. One node on each host sends the probes for that host.
     pub from: NodeId,
     round: u64,
     /// The length of the sender's longest datagrams.
@@ -76,7 +77,7 @@ impl Probe {
 /// authentication overhead added when a cluster key is set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
-    /// The node that probes for that host.
+    /// The node that sends the probes for the remote host.
     pub from: NodeId,
     /// The share of short datagrams that were lost in the last ten seconds, in percent.
     pub loss: u8,
@@ -174,7 +175,7 @@ impl Links {
         }
     }
 
-    /// The hosts from which probes arrive.
+    /// The measured link quality for each host whose probes have arrived recently.
     pub fn heard(&self, now: Nanos) -> impl Iterator<Item = Link> + '_ {
         self.peers.iter().filter_map(move |(from, arrivals)| {
             let (&newest, _) =

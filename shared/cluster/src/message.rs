@@ -21,7 +21,8 @@ pub struct Envelope {
     pub message: Message,
 }
 
-/// All messages of the control group. They can get lost or arrive twice, so senders repeat them.
+/// All messages that nodes exchange in the control multicast group. They can get lost or arrive twice, so
+/// senders repeat them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Message {
     /// From every node: its periodic heartbeat.
@@ -43,7 +44,7 @@ pub enum Message {
     IncarnationIssued(IssuedIncarnation),
     /// From an operator: a request for a snapshot.
     TakeSnapshot,
-    /// From a supervisor, or from an engine that took over: the hot engine of a term.
+    /// From a supervisor, or from an engine that took over: announces which engine is hot (active) in a term.
     HotEngine(HotEngine),
     /// From the leading supervisor: too few voting loggers are present, and it waits for them or for an
     /// operator.
@@ -88,17 +89,19 @@ pub enum Message {
     },
     /// From an engine, with its heartbeat: its state differs from that of another engine.
     EnginesDiffer(Dispute),
-    /// From an engine of the open dispute, with its heartbeat: the result of its replay.
+    /// From one of two engines whose states differ, with its heartbeat: the result of its replay of the log,
+    /// which shows which of them is wrong.
     DisputeFinding(ReplayFinding),
-    /// From a supervisor, once there has been a dispute: the state of all disputes.
+    /// From a supervisor, once two engines have ever diverged: the dispute between engines that is open, if
+    /// any, and the engine processes that are fenced.
     Disputes(Disputes),
     // Nodes of the first release use the variants above, so these must not change. A release ignores variants
     // that it does not know; new ones are added at the end.
     /// From an engine, with its heartbeat: its limits.
     EngineLimits(EngineLimits),
-    /// From the leading sequencer, while a gateway is waiting for an incarnation: each gateway's highest
-    /// incarnation in the log. Supervisors that started with an empty control log need this to avoid
-    /// reissuing one.
+    /// From the leading sequencer, while a newly started gateway is waiting for its incarnation number: the
+    /// highest number that each gateway has used in the log. Supervisors whose own Raft log started empty
+    /// need this to avoid issuing a number twice.
     UsedIncarnations(Vec<(NodeId, Incarnation)>),
     /// From a standby engine: its digest matched another engine's, so the events that it has published up to
     /// that position can be trusted.
@@ -108,8 +111,9 @@ pub enum Message {
         /// The last position that was compared.
         upto: Position,
     },
-    /// From the leading sequencer, with each status: the committed rules version allows
-    /// [`AuditNote`](wire::extra::AuditNote) commands. Supervisors do not read the log, so they cannot tell.
+    /// From the leading sequencer, sent along with each status report: the active rules version allows
+    /// [`AuditNote`](wire::extra::AuditNote) commands. Supervisors do not read the log, so they have no other
+    /// way to know this.
     AcceptsAuditNotes,
 }
 
@@ -120,20 +124,22 @@ pub struct NodeHeartbeat {
     pub role: Role,
     /// Identifies the process. The token changes when the node restarts.
     pub token: u64,
-    /// The incarnation of a logger or gateway; 0 before it has one.
+    /// The incarnation number that the supervisors issued to a logger (for its copy of the log) or to a
+    /// gateway (for this start); 0 before it has one.
     pub incarnation: Incarnation,
     /// The promised epoch of a logger, or the followed epoch of another node.
     pub epoch: Epoch,
     /// The end of a logger's log, or the last committed position that another node has applied.
     pub position: Position,
-    /// Whether the node can do its work. A logger is ready if it holds the start of its epoch, an engine if
-    /// it has executed all frames that it knows to be committed. A sequencer or hot engine that is not ready
-    /// asks to be replaced.
+    /// Whether the node can do its work. A logger is ready once its log contains the first frame of its
+    /// epoch. An engine is ready once it has executed all frames that it knows to be committed. A leading
+    /// sequencer or hot engine reports `false` to ask the supervisors to replace it.
     pub ready: bool,
-    /// The highest term that an engine knows. See also [`NodeHeartbeat::acknowledged`].
+    /// For an engine, the highest term that it knows. Loggers reuse this field for
+    /// [`NodeHeartbeat::acknowledged`].
     pub term: Term,
-    /// The running digest of an engine at its position; `None` before the first frame. See also
-    /// [`NodeHeartbeat::clock`].
+    /// The running digest of an engine at its position; `None` before the first frame. Loggers reuse this
+    /// field for [`NodeHeartbeat::clock`].
     pub digest: Option<Digest>,
 }
 
@@ -153,8 +159,9 @@ impl NodeHeartbeat {
     }
 
     /// The last frame that a logger has acknowledged in its promised epoch. Returns `None` if there is none,
-    /// or if the logger runs an older release. The value is carried in `term`, encoded as its distance from
-    /// the end of the log plus one.
+    /// or if the logger runs an older release. The heartbeat's layout cannot change, so the value is carried
+    /// in `term`, which loggers do not otherwise use. `term` holds one plus the number of frames between the
+    /// acknowledged frame and the end of the log.
     #[must_use]
     pub fn acknowledged(&self) -> Option<Seq> {
         let distance = self.term.0.checked_sub(1).filter(|_| self.role == Role::Logger)?;
@@ -179,7 +186,8 @@ pub struct LeaderHeartbeat {
     pub epoch: Epoch,
     /// Identifies the leader's process.
     pub nonce: u64,
-    /// The last position of the adopted history. The epoch's `EpochStart` is the next frame.
+    /// The last position that the leader inherited from earlier epochs. The epoch's `EpochStart` is the next
+    /// frame.
     pub parent: Position,
     /// The position of the last sequenced frame.
     pub last: Position,
@@ -187,13 +195,15 @@ pub struct LeaderHeartbeat {
     pub committed: Position,
     /// Whether a majority of the epoch's loggers holds its `EpochStart`.
     pub start_held: bool,
-    /// Whether the epoch's opening frame is committed.
+    /// Whether the epoch has started to commit: its `EpochStart`, or its `EpochOpen` if the voters changed,
+    /// is committed.
     pub open: bool,
     /// The number of the last committed operator command.
     pub operator_commands: u64,
 }
 
-/// An incarnation that the supervisors issued to a process.
+/// An incarnation number that the supervisors issued to a process. A gateway gets a new one at each start,
+/// and a logger whenever its log is new or may have lost frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct IssuedIncarnation {
     /// The gateway or logger.

@@ -35,7 +35,7 @@ pub struct AcceptedInstruction {
 /// The effect of an accepted instruction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum InstructionEffect {
-    /// A command is written to the stream.
+    /// An operator's command is to be appended to the sequenced log.
     Command {
         /// The command with its number.
         command: OperatorCommand,
@@ -148,8 +148,8 @@ impl OperatorState {
     }
 
     /// The number to assign to the next command, given that commands up to `done` are committed. `done` can
-    /// exceed `last_command` after a restore, when the log contains commands that this control log has never
-    /// seen.
+    /// exceed `last_command` after a restore from a backup: the supervisors' Raft log then starts empty,
+    /// while the sequenced log already contains operator commands.
     #[must_use]
     pub fn next_command(&self, done: u64) -> u64 {
         self.last_command.max(done) + 1
@@ -177,7 +177,7 @@ impl OperatorState {
         })
     }
 
-    /// The drained nodes; `None` before the first change.
+    /// The drained nodes; `None` if no operator has ever promoted, drained, removed or returned a node.
     #[must_use]
     pub fn drained(&self) -> Option<&BTreeSet<NodeId>> {
         (self.node_changes > 0).then_some(&self.drained)

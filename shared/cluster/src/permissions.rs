@@ -24,7 +24,8 @@ pub enum OperatorPermission {
     Nodes,
     /// Issue destructive instructions: accept data loss, skip a command, or reset the time backwards.
     Recovery,
-    /// Onboard new customers with their first key, even where `members` or `money` would need two operators.
+    /// Create new customers with their first API key. One operator with this permission is enough, even if
+    /// the `members` or `money` permission is configured to need two operators.
     Signup,
 }
 
@@ -62,8 +63,8 @@ pub struct Signer<'a> {
 pub struct Requirement {
     /// The permission that normally covers the request.
     pub permission: OperatorPermission,
-    /// Whether the request can move money indirectly. If so, it also requires the `money` permission wherever
-    /// `money` needs two operators.
+    /// Whether the request can move money indirectly. If so, and the cluster is configured to need two
+    /// operators for `money`, the request also requires the `money` permission.
     pub reaches_money: bool,
     /// Whether the `signup` permission alone is sufficient.
     pub is_signup: bool,

@@ -1,4 +1,5 @@
-//! Faults that tests plant in the protocol to prove that the checks find them.
+//! Deliberate protocol bugs (planted faults) that tests switch on, to prove that the simulator and the model
+//! checker detect them.
 //!
 //! They exist only in builds with `--cfg lockstep_planted`, which release builds refuse. In all other builds
 //! [`planted`] is a constant `false`, and the compiler removes its uses.
@@ -18,7 +19,8 @@ pub enum Fault {
     AdoptLongest,
     /// A logger does not truncate its log where it differs from the history.
     SkipTruncation,
-    /// Acknowledgements of another incarnation of a logger count.
+    /// A logger's acknowledgements count towards a commit even if they come from another incarnation (copy of
+    /// its log) than the one that has the vote.
     CountStaleIncarnation,
     /// A gateway publishes events of uncommitted frames.
     ReleaseBeforeCommit,
@@ -33,7 +35,7 @@ pub enum Fault {
     JudgeEventByNumber,
     /// Acknowledgements of different epochs are counted together.
     MixEpochs,
-    /// A sequencer begins with a single promise.
+    /// A sequencer begins its epoch with one logger's promise instead of a majority's.
     SinglePromiseQuorum,
     /// Frames of an old epoch commit before the new epoch's `EpochStart` does. This plants two bugs, since
     /// either alone is harmless: loggers acknowledge such frames, and the commit rule counts them.
@@ -45,11 +47,11 @@ pub enum Fault {
     AcceptOldLeader,
     /// A new sequencer forgets how many commands of each gateway are in the stream.
     ForgetFifo,
-    /// A logger keeps its incarnation after its page cache was lost.
+    /// A logger keeps its incarnation, and so its vote, after unsynced frames were lost with the page cache.
     TrustDroppedCache,
-    /// A logger keeps its incarnation after a failed sync.
+    /// A logger keeps its incarnation, and so its vote, after a failed sync that may have lost frames.
     TrustFailedSync,
-    /// A logger continues with an incarnation that was replaced.
+    /// A logger keeps using an incarnation number after the supervisors have issued it a newer one.
     KeepReplacedIncarnation,
     /// A sequencer leads although no majority confirms its clock.
     LeadWithAnyClock,
@@ -106,8 +108,9 @@ impl Fault {
     ];
 }
 
-/// In builds with planted faults, an engine panics on a new order whose client order id has this prefix. The
-/// cluster must survive that; it is not a fault for the checks to detect.
+/// In fault-injection builds, an engine panics on a new order whose client order id has this prefix. Tests
+/// use it to check that the cluster survives such a panic. Unlike a `Fault`, it is not a protocol bug that
+/// the checkers should report.
 pub const POISON: &[u8] = b"POISON";
 
 /// Whether an order with this client order id makes engines panic.

@@ -20,7 +20,8 @@ pub struct QuorumLoss {
     pub after: Epoch,
     /// The voting loggers.
     pub voters: Electorate,
-    /// The voters that were replaced: their loggers have new incarnations without the old frames.
+    /// The voters whose data is gone for good: each of these loggers has been issued a new incarnation
+    /// number, and no longer has the frames that it acknowledged.
     pub replaced: Vec<Voter>,
     /// The loggers that are currently sending heartbeats.
     pub present: Vec<SurvivingLogger>,
@@ -52,8 +53,9 @@ impl QuorumLoss {
         voters(self) == voters(other) && rest(self) == rest(other)
     }
 
-    /// Whether this order covers the current state: it lists the same incarnations of the same loggers, and
-    /// none of their logs ends earlier than the operator saw.
+    /// Whether an operator's recovery `order` still applies to this quorum loss. It must name the same epoch
+    /// and the same incarnations of the same loggers, and none of their logs may end earlier than it did when
+    /// the operator gave the order.
     #[must_use]
     pub fn is_covered_by(&self, order: &RecoveryOrder) -> bool {
         let holds = |here: &SurvivingLogger, shown: &SurvivingLogger| {

@@ -7,17 +7,19 @@ use std::panic::RefUnwindSafe;
 use wire::command::RulesVersion;
 use wire::{CommandKind, Event, ExtraCommandKind, Frame, FrameError, Rules};
 
-/// The version of cluster-level behaviour (digests, datagram format, authentication) for a new log of any
-/// application other than the exchange. It shares its numbering with the exchange's rules version, which in
-/// an exchange's log governs both the application and the cluster.
+/// The version of the cluster's own behaviour (digests, datagram format, authentication) with which a custom
+/// service starts a new log. The exchange does not use this constant, because its rules version governs both
+/// the application and the cluster. Level N means the cluster behaviour of the exchange's rules version N.
 pub const LEVEL: u8 = 7;
 
-/// The newest *revision* of the library that runs a service, with which a new log starts. Changes to that
-/// library that alter outcomes take effect when the log activates their revision, independently of the
-/// service's own version. Release 0.3.0 has revision 0.
+/// The newest *revision* of the library that hosts a custom service on the cluster. A new log starts at this
+/// revision. A library change that alters the outcome of commands gets a new revision, and takes effect only
+/// when a command in the log activates it, independently of the service's own version. Release 0.3.0 has
+/// revision 0.
 pub const REVISION: u8 = 1;
 
-/// The command that activates a service's `version` together with [`REVISION`]. It lowers neither.
+/// Builds the command that activates `version` of a custom service, together with the newest library revision
+/// ([`REVISION`]). The command never lowers a version or revision that is already active.
 #[must_use]
 pub const fn service_activation(version: Rules) -> RulesVersion {
     RulesVersion { rules: version, reserved: [LEVEL, REVISION, 0, 0] }

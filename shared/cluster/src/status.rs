@@ -67,7 +67,8 @@ pub struct PositionDigest {
     pub digest: Digest,
 }
 
-/// Why a gateway sheds new orders. A halt for an engine dispute is reported separately.
+/// The overload because of which a gateway rejects new orders. A gateway also rejects them while two engines
+/// disagree on their state, but that is reported separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Overload {
     /// No heartbeat of a leading sequencer arrived for longer than a failover takes.
@@ -76,7 +77,7 @@ pub enum Overload {
     Loggers,
     /// The hot engine's input ring buffer is nearly full.
     Engine,
-    /// The successor engine's input ring buffer is nearly full.
+    /// The input ring buffer of the standby engine that would take over (the successor) is nearly full.
     Successor,
     /// The number of the gateway's uncommitted commands is close to its limit.
     Gateway,
@@ -120,7 +121,7 @@ pub enum Detail {
         leads: bool,
         /// Whether it knows the leader of the supervisors.
         knows_leader: bool,
-        /// The sequencer with the latest grant.
+        /// The sequencer to which the latest epoch was granted.
         sequencer: Option<NodeId>,
         /// The hot engine.
         hot: Option<NodeId>,
@@ -157,7 +158,7 @@ pub enum Detail {
     },
     /// A logger.
     Logger {
-        /// Its incarnation; 0 before it has one.
+        /// The incarnation number that identifies the logger's copy of the log; 0 before it has one.
         incarnation: Incarnation,
         /// The epoch that it has promised.
         promised: Epoch,
@@ -253,7 +254,8 @@ pub enum Unready {
     CatchingUp,
     /// An engine has stopped before a command that made it panic.
     Stopped(Seq),
-    /// A logger has no incarnation yet, so its acknowledgements would not count.
+    /// A logger is still waiting for the supervisors to issue the incarnation number that identifies its copy
+    /// of the log. Until then its acknowledgements would not count.
     NotAdmitted,
     /// A logger has acknowledged no frame of the epoch that it follows.
     Unacknowledging,

@@ -46,7 +46,8 @@ enum Change {
     Start(Box<EpochInfo>),
     /// The frame that opens the epoch, so that its frames can be committed.
     Open(Seq),
-    /// The log's initial `RulesVersion` command, which carries the cluster's [level](crate::schema::LEVEL).
+    /// The log's initial `RulesVersion` command. The value is the version of the cluster's own behaviour (its
+    /// [level](crate::schema::LEVEL)), or 0 in the exchange's log.
     Rules(u8),
     /// An administrative command of the sequencer itself.
     Administration,
@@ -106,8 +107,8 @@ impl StreamUpdate {
             }
         };
         let snapshot = kind.filter(|kind| kind.takes_snapshot()).map(|_| frame.position());
-        // An operator's `RulesVersion` is numbered and so becomes a plain `Change::Command`. Extract the
-        // version separately.
+        // A `RulesVersion` from an operator has a source sequence number, so the code above classified it as
+        // a plain `Change::Command`. Extract the activated version here, whoever sent the command.
         let rules = match kind {
             Some(CommandKind::RulesVersion) => match frame.command() {
                 Ok(Command::RulesVersion(body)) => Some(body.rules),
@@ -119,10 +120,11 @@ impl StreamUpdate {
     }
 }
 
-/// The progress of a gateway's commands in the stream.
+/// Identifies the last command from one gateway in the log, so that the sequencer can recognise
+/// retransmissions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct GatewayProgress {
-    /// The highest incarnation.
+    /// The gateway's latest incarnation number in the log. It increases with each restart.
     pub incarnation: Incarnation,
     /// The number of its last command.
     pub last: u64,
@@ -135,7 +137,8 @@ pub struct StreamState {
     timestamp: Nanos,
     /// The version of the active rules; 0 before the first.
     rules: Rules,
-    /// See [`crate::schema::LEVEL`]; 0 in an exchange's log.
+    /// In a custom service's log, the version of the cluster's own behaviour (see [`crate::schema::LEVEL`]);
+    /// 0 in an exchange's log.
     level: u8,
     founding: Founding,
     last_snapshot: Position,
@@ -413,7 +416,8 @@ const START_LEN: usize = 24;
 const VOTER_LEN: usize = 8;
 const RESET_LEN: usize = 16;
 const GATEWAY_LEN: usize = 16;
-/// Written as the number of founding commands once all of them are in the stream.
+/// Sentinel that a snapshot stores in place of the count of founding commands (those that write the initial
+/// configuration), once all of them are in the log.
 const FOUNDING_COMPLETE: u64 = u64::MAX;
 
 fn read_epoch_info(bytes: &[u8]) -> Result<EpochInfo, StreamStateError> {

@@ -46,13 +46,15 @@ pub struct SupervisorTimeouts {
     pub propose_again: Nanos,
 }
 
-/// How many times the timeout for a stalled sequencer can double.
+/// The timeout for replacing a stalled sequencer doubles with each consecutive epoch that commits nothing, at
+/// most this many times.
 const MAX_DOUBLINGS: u32 = 5;
-/// Caps the sequencer's failover timeout after false alarms, as a multiple of the configured timeout. The cap
-/// is low because clients have to wait out this timeout.
+/// The sequencer's failover timeout grows when leaders that were only slow get replaced. This caps it, as a
+/// multiple of the configured timeout. The cap is low because clients have to wait out this timeout.
 const MAX_SEQUENCER_FACTOR: u64 = 4;
-/// Caps the hot engine's failover timeout after false alarms, as a multiple of the configured timeout. The
-/// cap can be high because the successor takes over without the supervisors.
+/// The hot engine's failover timeout grows when engines that were only slow get replaced. This caps it, as a
+/// multiple of the configured timeout. The cap can be high because, after a real failure, the standby engine
+/// takes over without waiting for the supervisors.
 const MAX_ENGINE_FACTOR: u64 = 16;
 
 /// The configured nodes, by role.
@@ -79,7 +81,7 @@ struct LastHeartbeat {
 /// The progress of the current epoch's sequencer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct LeaderProgress {
-    /// The time of its last heartbeat, or of the grant.
+    /// When the leader's last heartbeat arrived or, before the first one, when its epoch was granted.
     last_heartbeat: Nanos,
     /// The last time at which frames were committed, or none were waiting.
     last_progress: Nanos,
@@ -150,7 +152,7 @@ pub struct Supervisor {
     /// Whether heartbeats are arriving from a majority of the loggers, and when that last changed.
     hearing: Option<(bool, Nanos)>,
     acknowledged: BTreeMap<NodeId, Acknowledged>,
-    /// The number of the frame that marks a restore, if this control log began with one.
+    /// If the cluster was just restored from a backup, the sequence number at which the restored logs end.
     restored_at: Option<Seq>,
     leader: Option<LeaderProgress>,
     /// The highest sequence number that a sequencer has reported as committed.
@@ -168,13 +170,15 @@ pub struct Supervisor {
     /// The sequence number at which the hot engine is stuck while another engine is ahead, and when that
     /// began.
     lagging_since: Option<(Seq, Nanos)>,
-    /// The highest takeover that an engine announced. It may not be recorded yet.
+    /// The highest-ranked announcement from an engine that it has taken over as the hot engine. It may not be
+    /// in the control log yet.
     takeover: Option<HotEngine>,
     /// The highest epoch that a logger has promised or holds frames of.
     highest_promised: Epoch,
-    /// The highest incarnation of each gateway in the log, as the leader has reported it.
+    /// The highest incarnation number (restart count) that each gateway has used in the log, as reported by
+    /// the leading sequencer.
     used_incarnations: Option<BTreeMap<NodeId, Incarnation>>,
-    /// When this supervisor first saw a leader report an open epoch.
+    /// When this supervisor first saw a leading sequencer report that its epoch had started to commit.
     open_since: Option<Nanos>,
     /// Each learner's catch-up target: the end of the log when the learner was first seen.
     learners: BTreeMap<Voter, Seq>,
@@ -403,8 +407,8 @@ impl Supervisor {
             self.announcements.clear();
             self.announcements.extend(self.control.highest_grant().cloned().map(Message::Granted));
             self.announcements.extend(self.control.hot_engine().map(Message::HotEngine));
-            // `polled_at == now` identifies the Raft leader: only the leader calls `poll_proposal`, just
-            // before announcing.
+            // Only the Raft leader announces a quorum loss. `polled_at == now` is true only on the leader,
+            // because only it calls `poll_proposal`, which sets `polled_at`, just before this function.
             let loss = self.quorum_loss().filter(|_| self.polled_at == now);
             self.announcements.extend(loss.cloned().map(Message::QuorumLost));
             self.announcements.extend(self.quarantine_announcement());
@@ -428,8 +432,8 @@ impl Supervisor {
     pub fn next_deadline(&self, leads: bool) -> Nanos {
         let failure = self.leader.filter(|_| leads).map(|leader| {
             let due = leader.last_heartbeat.saturating_add(self.heartbeat_timeout(&leader));
-            // If the sequencer has failed and could not be replaced, the next attempt is made with the next
-            // announcement.
+            // If the sequencer timed out before the last poll and could not be replaced, its deadline is in
+            // the past. Retry at the next announcement instead of waking up immediately.
             if due < self.polled_at { self.announce_at } else { due }
         });
         failure.map_or(self.announce_at, |due| due.min(self.announce_at))

@@ -1,10 +1,11 @@
-//! An adaptive failover timeout for the leading sequencer or hot engine. It backs off when nodes that are
-//! merely slow keep being replaced, and allows for a long command. This module does no I/O.
+//! An adaptive failover timeout for the leading sequencer or hot engine. It grows when nodes that are merely
+//! slow keep being replaced, and is extended while all hosts are busy executing one long-running command.
+//! This module does no I/O.
 
 use wire::Nanos;
 
-/// The number of recent false alarms tolerated before the timeout grows. A brief overload must not delay the
-/// next real failover.
+/// The number of recent false alarms (replacements of a node that was still alive) tolerated before the
+/// failover timeout grows. Tolerating a few keeps a brief overload from delaying the next real failover.
 const IGNORED_ALARMS: u32 = 3;
 /// The initial decay period. The false alarm count drops by one for each period without a new alarm.
 const MIN_MEMORY: Nanos = Nanos(5 * Nanos::SECOND.0);
@@ -13,9 +14,11 @@ const MIN_MEMORY: Nanos = Nanos(5 * Nanos::SECOND.0);
 const MAX_MEMORY: Nanos = Nanos(160 * Nanos::SECOND.0);
 /// The decay period resets to its minimum once the alarm count has been zero for this many periods.
 const CALM_FACTOR: u32 = 4;
-/// How many times longer than the observer's host a healthy host may take for the same command.
+/// When this host was paused by a long-running command, other hosts are probably executing it too. They may
+/// take this many times as long as this host did before they are suspected.
 const SLOWEST_PEER: u64 = 3;
-/// The most that a pause adds to the timeout. It bounds the delay if the other node really has failed.
+/// The maximum by which the failover timeout is extended after the observing node has itself been paused. It
+/// bounds the extra delay if the watched node really has failed.
 const MAX_ALLOWANCE: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 /// How long an active node may go without a heartbeat before it is considered failed.
@@ -26,8 +29,9 @@ const MAX_ALLOWANCE: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// alarms.
 ///
 /// A long command, such as cancelling a large book, silences every host that executes it. The host that
-/// finishes first must not mistake the others for dead. A silence that coincides with a *pause* of the observer
-/// may therefore last several times as long as that pause. A node that hangs alone gets no such allowance.
+/// finishes first must not mistake the others for dead. So if the observing node was itself paused when the
+/// watched node fell silent, the timeout is extended by several times the length of that pause. A node that
+/// hangs alone gets no such allowance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct SuspicionTimeout {
     shortest: Nanos,
@@ -39,7 +43,8 @@ pub struct SuspicionTimeout {
     memory: Nanos,
     /// When the observer was last able to notice heartbeats.
     observed_at: Option<Nanos>,
-    /// The extra time for a silence that began before `allowance_until`.
+    /// The time added to the timeout because the observing node was itself paused. It applies only if the
+    /// watched node's last heartbeat arrived before `allowance_until`.
     allowance: Nanos,
     allowance_until: Nanos,
     /// The end of the pause from which `allowance` was computed.
@@ -83,12 +88,13 @@ impl SuspicionTimeout {
         let pause = now.since(before);
         if pause > usual_gap {
             let allowance = Nanos(pause.0.saturating_mul(SLOWEST_PEER)).min(MAX_ALLOWANCE);
-            // A short pause must not cut the allowance for a long one that other hosts may still be in.
+            // Keep a larger timeout extension from an earlier, longer pause until it has run out: other hosts
+            // may still be executing the command that caused that pause.
             if allowance >= self.allowance || now.since(self.allowed_at) > self.allowance {
                 (self.allowance, self.allowed_at) = (allowance, now);
             }
-            // Heartbeats that queued up during the pause are read only now, so a silence may seem to begin
-            // slightly after it.
+            // Heartbeats that queued up during this node's pause are read only now, so a peer's last
+            // heartbeat can seem to have arrived just after the pause. Extend the timeout in that case too.
             self.allowance_until = now.saturating_add(usual_gap);
         }
     }

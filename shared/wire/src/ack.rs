@@ -17,15 +17,16 @@ const _: () = assert!(ACK_LEN == 48);
 /// A logger's cumulative acknowledgement of the log up to `position`.
 ///
 /// The logger sends it only once its log holds the epoch's `EpochStart` and every frame up to and including
-/// `position` (on disk, if the cluster requires that). The position's epoch is that of the stream session in
-/// which it is sent: a logger never acknowledges an epoch from which it holds no frame.
+/// `position` (on disk, if the cluster requires that). The position's epoch is always the epoch of the leader
+/// that the logger follows: a logger acknowledges nothing to a leader until it holds a frame of that leader's
+/// epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Ack {
     /// The cluster's id, as computed by [`crate::cluster_id`].
     pub cluster: u64,
     /// The logger.
     pub logger: NodeId,
-    /// The incarnation of the logger's log.
+    /// Identifies this copy of the logger's log. A logger that loses its log gets a new incarnation number.
     pub incarnation: Incarnation,
     /// The position of the last frame that the logger holds.
     pub position: Position,

@@ -40,14 +40,15 @@ pub enum AttachmentKind {
     /// Marks a new order that failed gateway validation. Holds a
     /// [`RejectReason`](crate::event::RejectReason), followed by the fields for the FIX report.
     Refusal = 0x06,
-    /// Marks a request that the gateway generated itself. The response is not reported to the client.
+    /// Marks a placeholder request that a gateway sends only to record in the log that it has rejected some
+    /// FIX requests itself. The engine's response to the placeholder is not reported to the client.
     RefusedRequests = 0x07,
     /// [`QuoteId`](crate::quotes::QuoteId).
     QuoteId = 0x08,
     /// The full [strings](crate::strings) of ids and account names that do not fit in 20 bytes.
     Strings = 0x09,
-    /// FIX rejections that a gateway sent without involving the engine. They are logged so that the session's
-    /// next gateway can resend them.
+    /// FIX rejections that a gateway sent without involving the engine. They are logged so that they can
+    /// still be resent after the client fails over to another gateway.
     GatewayAnswers = 0x0A,
     /// [`FirstHolding`](crate::holdings::FirstHolding).
     FirstHolding = 0x0B,
@@ -84,8 +85,9 @@ pub enum AttachmentKind {
     Label = 0x8E,
     /// [`Origin`](crate::batch::Origin).
     Origin = 0x8F,
-    /// Accompanies an [`Origin`](crate::batch::Origin) and holds the original request as one encoded
-    /// operation. Present only if a cross-cluster repair can rebook that request on its own.
+    /// The request that led to a cross-cluster transfer, encoded as one batch operation. It accompanies an
+    /// [`Origin`](crate::batch::Origin). If the source cluster loses that request, a repair can book it again
+    /// from this copy. Omitted if the request cannot be booked again on its own.
     Original = 0x90,
     /// The kind and body of the operation that caused an `AccountStatusChanged` or, since rules version 7, an
     /// `UnknownHold` rejection. See [`Action::of_event`](crate::batch::Action::of_event).
@@ -153,7 +155,8 @@ pub enum AttachmentKind {
     Transfers = 0xAF,
     /// The kind and body of an executed command that has no event kind of its own. Decoded by `Event::extra`.
     Executed = 0xB0,
-    /// The signed instruction of a `Propose`, in the file format that `--hand-over` uses.
+    /// On a `Propose` command, the operator's signed instruction that awaits approval. It is encoded like the
+    /// files that the console's `--hand-over` option writes.
     Instruction = 0xB1,
     /// [`Approval`](crate::operators::Approval).
     Approval = 0xB2,
@@ -169,8 +172,8 @@ pub enum AttachmentKind {
     RecalledIds = 0xB7,
     /// [`InOrder`](crate::batch::InOrder).
     InOrder = 0xB8,
-    /// The text that was hashed to form an operation's [reference](crate::batch::reference_of). Echoed in the
-    /// operation's events.
+    /// The client's reference string for a ledger operation. The operation's body holds only a 16-byte
+    /// [hash](crate::batch::reference_of) of it. Echoed in the operation's events.
     Reference = 0xB9,
     /// [`UnfundedBuys`].
     UnfundedBuys = 0xBA,

@@ -25,7 +25,8 @@ pub struct EngineHeartbeat {
     pub term: Term,
     /// The current epoch.
     pub epoch: Epoch,
-    /// Number of the next event; all events below it were published.
+    /// The sequence number of the next event that the sender will publish. All earlier events have been
+    /// published.
     pub next: Outbound,
 }
 

@@ -56,7 +56,7 @@ macro_rules! bodies {
 
         impl<'a> $views<'a> {
             /// Reads a message body in place, validating its length and enum values. Skips any extension
-            /// ([`crate::extension`]) after the body.
+            /// (optional extra fields, see [`crate::extension`]) after the body.
             pub fn read(kind: u8, body: &'a [u8]) -> Result<Self, FrameError> {
                 let refused = FrameError::Body { kind, have: body.len() };
                 #[cfg(feature = "exchange")]

@@ -53,9 +53,10 @@ pub enum CommitStart {
     /// recorded as started.
     #[default]
     AtStart = 0,
-    /// The set of loggers has changed, so commits must wait for `EpochOpen`, which is sequenced once the
-    /// supervisors' control log records the epoch as started. Until then, a candidate for the next epoch
-    /// would query only the old loggers, and could miss frames that the new ones had committed.
+    /// The set of loggers has changed, so nothing may commit before the `EpochOpen` frame. The leader
+    /// sequences that frame once the supervisors have recorded in their Raft log that the epoch has started.
+    /// Until then, a candidate for the next epoch would query only the old set of loggers, and could miss
+    /// frames that the new set had committed.
     AtOpen = 1,
 }
 
@@ -81,8 +82,8 @@ pub enum AdoptedHistory {
     /// The inherited log contains every acknowledged frame.
     #[default]
     Whole = 0,
-    /// An operator forced the epoch to start without a quorum. Acknowledged frames after the parent position
-    /// may be lost, and their sequence numbers and event numbers are reused.
+    /// An operator forced the epoch to start without a quorum. Acknowledged frames beyond the end of the
+    /// inherited log may be lost, and their sequence numbers and event numbers are reused.
     MayLack = 1,
 }
 
@@ -114,7 +115,8 @@ pub struct LoggerMember {
     pub node: NodeId,
     /// Reserved; written as zero.
     pub reserved: [u8; 2],
-    /// The incarnation of the logger's log. Only votes from this incarnation count.
+    /// Identifies the copy of the log that the logger had when it became a voter. A logger that loses its log
+    /// gets a new incarnation number, and its votes then do not count.
     pub incarnation: Incarnation,
 }
 
@@ -127,8 +129,8 @@ bodies! {
 
     /// The first frame of an epoch: its sequencer, its voting loggers, and the history that it continues.
     0x01 EpochStart {
-        /// The epoch of the parent position, which is the last frame inherited from earlier epochs. The first
-        /// epoch's parent is [`crate::Position::GENESIS`].
+        /// The epoch of the last frame inherited from earlier epochs (the parent position). The cluster's
+        /// first epoch inherits nothing, so its parent is [`crate::Position::GENESIS`].
         parent_epoch: Epoch,
         /// The sequencer of this epoch.
         sequencer: NodeId,
@@ -138,7 +140,8 @@ bodies! {
         parent_seq: Seq,
         /// The chain hash of the last frame inherited from earlier epochs.
         parent_chain: Chain,
-        /// Distinguishes processes of the same sequencer.
+        /// Identifies the leading sequencer's process, so that it can be told apart from a restarted process
+        /// on the same node.
         nonce: u64,
         /// XXH3-64 of the cluster's name, so that a log of another cluster is recognised.
         cluster: u64,
@@ -157,8 +160,8 @@ bodies! {
     0x03 RulesVersion {
         /// The rules version that takes effect.
         rules: Rules,
-        /// In a custom service's log, the first byte holds the protocol level that the cluster uses.
-        /// Otherwise zero.
+        /// Zero in the exchange's log. In the log of a custom service (another application on this cluster),
+        /// the first byte holds the version of the cluster's own protocol that is in use.
         reserved: [u8; 4],
     }
     /// Signals that the supervisors' control log has recorded the epoch as started, so frames from here on
@@ -194,10 +197,12 @@ bodies! {
         presence: Presence,
         /// Reserved; written as zero.
         reserved: u8,
-        /// The gateway's incarnation. All earlier incarnations have ended.
+        /// The gateway's incarnation number, which increases with each restart. All of its earlier
+        /// incarnations have ended.
         incarnation: Incarnation,
     }
-    /// The first command of a gateway's incarnation. All commands of its earlier incarnations precede it.
+    /// The first command that a gateway sends after it starts or restarts (a new incarnation). No command
+    /// from an earlier incarnation of that gateway can follow it in the log.
     0x10 GatewayOpen {
         /// The wire version that the gateway speaks.
         version: u32,
@@ -212,12 +217,13 @@ bodies! {
         client_seq: u32,
         /// Whether both FIX sequence numbers are reset to 1.
         reset: ResetSeqNums,
-        /// Whether the gateway needs the session's sequence numbers.
+        /// Whether the gateway asks the engine to send it the session's stored FIX sequence numbers.
         numbers: SequenceNumberRequest,
         /// What happens to the session's open orders when the client disconnects.
         cancel: CancelOnDisconnect,
     }
-    /// A client has disconnected. The gateway's [`SessionMark`] precedes this command.
+    /// A client has disconnected. The gateway first sends a [`SessionMark`], which records how far it got in
+    /// sending reports to the client.
     0x12 SessionLogout for "exchange" {
         /// The session.
         session: SessionId,
@@ -233,20 +239,22 @@ bodies! {
     0x13 SessionMark for "exchange" {
         /// The session.
         session: SessionId,
-        /// The last of the session's events that was reported to the client, or skipped because it needs no
-        /// report.
+        /// The report number of the last event that the gateway has handled for this session, either by
+        /// sending it to the client or by skipping it because it needs no report.
         told: ReportSeq,
         /// MsgSeqNum (34) of the last message to the client; 0 if there was none.
         numbered: u64,
     }
-    /// Resets a client's FIX sequence numbers, at most once per session day. It is followed by a logon
-    /// without the reset flag. Since rules version 2.
+    /// Performs the daily reset of a client's FIX sequence numbers, unless they have already been reset since
+    /// the start of the current FIX session day. The gateway follows it with a `SessionLogon` that does not
+    /// request a reset. Since rules version 2.
     0x14 BeginNumbers for "exchange" {
         /// The session.
         session: SessionId,
         /// MsgSeqNum (34) of the client's Logon.
         client_seq: u32,
-        /// When the session day began; 0 means the start of the exchange's trading day.
+        /// When the current FIX session day (the period between daily resets) began; 0 means the start of the
+        /// exchange's trading day.
         since: Nanos,
     }
     /// A new order (FIX 35=D).
@@ -420,12 +428,13 @@ bodies! {
         /// participant.
         accounts: [AccountName; MAX_LEGS],
         /// The amount of every leg but the last, in the currency's smallest unit: positive credits, negative
-        /// debits. The last amount is implied by the zero sum; omitting it leaves space in the frame for an
-        /// extension.
+        /// debits. The last leg's amount is whatever makes the sum zero. Omitting it leaves space in the
+        /// frame for the result of the gateway's duplicate check.
         amounts: [i64; MAX_LEGS - 1],
     }
-    /// Starts a cross-cluster transfer. The money stays reserved until the owner of the transit account `via`
-    /// posts or voids it. Since rules version 4.
+    /// Starts a cross-cluster transfer. The money stays reserved until the transfer is posted or voided by
+    /// the owner of `via`, the local transit account that represents the destination cluster. Since rules
+    /// version 4.
     0x34 SendMoney for "exchange" {
         /// The client session that sent the request.
         session: SessionId,
@@ -717,8 +726,8 @@ bodies! {
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// Moves a ledger account to another cluster. Repeating the command forwards any money that has been
-    /// returned since the move. Since rules version 5.
+    /// Moves a ledger account to another cluster. Its money is sent there by cross-cluster transfers. If the
+    /// destination returns any of that money, repeating the command sends it again. Since rules version 5.
     0x58 MoveAccount for "exchange" {
         /// The account.
         account: AccountId,

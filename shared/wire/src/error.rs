@@ -2,7 +2,8 @@
 
 use crate::{MAX_FRAME_LEN, MAX_MESSAGE_LEN};
 
-/// Why a message failed validation. The fields of an invalid message are never exposed.
+/// Why a message failed validation. Decoding returns this error instead of a view, so callers never read the
+/// fields of an invalid message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The input is shorter than the structure being read.

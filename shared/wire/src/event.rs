@@ -43,11 +43,11 @@ pub struct EventHeader {
     pub version: u8,
     /// The event's sequence number in the event stream.
     pub outbound: Outbound,
-    /// The epoch in which it was published.
+    /// The epoch in which the event was published.
     pub spoken_in: Epoch,
     /// The term of the engine that published it.
     pub term: Term,
-    /// The engine that published it.
+    /// The engine that published the event.
     pub speaker: NodeId,
     /// Byte 0 holds flags (see [`EventHeader::is_last_report`]) and byte 1 holds
     /// [`EventHeader::remaining_parts`]. The rest is zero.
@@ -62,17 +62,19 @@ pub struct EventHeader {
     pub session: SessionId,
     /// The timestamp of the command that caused it.
     pub timestamp: Nanos,
-    /// The report number, which counts the events for this [recipient](EventHeader::recipient); 0 if there is
-    /// no recipient.
+    /// The report number: this event's sequence number among the events for the same
+    /// [recipient](EventHeader::recipient) session; 0 if there is no recipient.
     pub report: ReportSeq,
-    /// In a drop copy, identifies the original event. Otherwise holds the [agent](EventHeader::agent), if
-    /// any.
+    /// In a drop copy, identifies the original event. In other events, holds the [agent](EventHeader::agent),
+    /// if any: the session that sent the command on behalf of `session`.
     pub copy: CopyOf,
 }
 
-/// Flag in `reserved[0]`: this is the command's last event for the sending session. Not covered by digests.
+/// Flag in `reserved[0]`: of the events that the command produced, this is the last one addressed to the
+/// session that sent the command. The digests that engines compare do not cover this flag.
 const LAST_REPORT: u8 = 1;
-/// Flag in `reserved[0]`: more events from the same command follow. Not covered by digests.
+/// Flag in `reserved[0]`: more events from the same command follow. The digests that engines compare do not
+/// cover this flag.
 const CONTINUED: u8 = 2;
 
 impl EventHeader {
@@ -90,8 +92,9 @@ impl EventHeader {
         self.reserved[0] & CONTINUED != 0
     }
 
-    /// For a [part](Event::try_for_each_part) expanded from a compact event, how many more parts share its
-    /// event number. 0 for other events.
+    /// A compact event packs several transfers under one event number, and readers expand it into one
+    /// [part](Event::try_for_each_part) per transfer. For such a part, returns how many more parts follow.
+    /// Returns 0 for other events.
     #[inline]
     #[must_use]
     pub fn remaining_parts(&self) -> u8 {
@@ -108,8 +111,8 @@ impl EventHeader {
         (self.copy.back == 0 && agent != 0).then_some(SessionId(agent))
     }
 
-    /// The session that receives the report: the agent if there is one, otherwise `self.session`. Report
-    /// numbers are counted per recipient.
+    /// The session that receives the report. This is `self.session`, unless another session (the agent) sent
+    /// the command on its behalf, in which case it is the agent. Report numbers are counted per recipient.
     #[inline]
     #[must_use]
     pub fn recipient(&self) -> SessionId {
@@ -139,7 +142,8 @@ impl EventHeader {
 pub struct CopyOf {
     /// Distance from the original to the copy, in events; 0 for no copy.
     back: u8,
-    /// A 24-bit little-endian session id: the original's session in a drop copy, otherwise the agent.
+    /// A 24-bit little-endian session id: in a drop copy, the session that the original event was addressed
+    /// to. In other events, the session that sent the command on behalf of another (the agent), or 0.
     session: [u8; 3],
 }
 
@@ -280,7 +284,8 @@ pub fn mark_copy(bytes: &mut [u8], of: CopyOf) {
 }
 
 /// Given all events of one command, returns the index of the last one addressed to the session that sent the
-/// command. The first event identifies that session: if the sender gets any event, it gets the first.
+/// command. The sender is taken to be the recipient of the first event, because a command that produces any
+/// event for its sender produces one first. Returns `None` if the first event has no recipient.
 pub fn last_report<'a>(events: impl Iterator<Item = &'a [u8]>) -> Option<usize> {
     let mut found = None;
     for (index, (session, _)) in events.map(addressee).enumerate() {
@@ -293,8 +298,8 @@ pub fn last_report<'a>(events: impl Iterator<Item = &'a [u8]>) -> Option<usize> 
     found.map(|(_, index)| index)
 }
 
-/// Flags an event as its command's last for the sending session. Call [`set_publisher`] afterwards to write
-/// the checksum.
+/// Flags an event as the last one that its command produces for the session that sent the command. Call
+/// [`set_publisher`] afterwards to write the checksum.
 ///
 /// # Panics
 /// If `bytes` is shorter than a header.

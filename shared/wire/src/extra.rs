@@ -144,7 +144,8 @@ bodies! {
         session: SessionId,
         /// Reserved; written as zero.
         reserved: [u8; 4],
-        /// The hash of the token that the session must prove at logon. [`TokenHash::NONE`] revokes the trust.
+        /// The hash of a secret token. The session has this right only if it proves at logon that it knows
+        /// the token. [`TokenHash::NONE`] revokes the right.
         token: TokenHash,
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
@@ -163,7 +164,7 @@ bodies! {
         scopes: Scopes,
         /// When the key expires; 0 if it never does.
         expires: Nanos,
-        /// The key's token.
+        /// The hash of the API key's secret token.
         token: TokenHash,
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
@@ -192,7 +193,8 @@ bodies! {
         act: OperatorAction,
     }
 
-    /// Sets the [attached](crate::market) terms of an instrument. The last event is a `BandsChanged`.
+    /// Changes an instrument's market terms, such as tick sizes, lot size or fees. The new values are
+    /// [attached](crate::market). The last event produced is a `BandsChanged`.
     0x73 SetMarket for "exchange" {
         /// The instrument.
         instrument: InstrumentId,
@@ -211,8 +213,9 @@ bodies! {
         act: OperatorAction,
     }
 
-    /// Records an attached instruction that awaits a second operator's approval. Once approved, its command
-    /// is logged with an [`Approval`](crate::operators::Approval).
+    /// Records in the log an operator's signed instruction (attached) that needs a second operator's
+    /// approval. Once approved, the command in the instruction is logged with an
+    /// [`Approval`](crate::operators::Approval).
     ///
     /// This command and the later ones in this table need at least rules version 7. Their events carry a
     /// copy of the command in an `Executed` attachment.
@@ -257,7 +260,8 @@ bodies! {
         act: OperatorAction,
     }
 
-    /// Voids a hold that a customer placed. Produces a `HoldResolved` before its confirmation.
+    /// Lets an operator void a hold that a customer placed. Produces a `HoldResolved`, followed by the event
+    /// that confirms this command.
     ///
     /// This command and the later ones in this table exist since rules version 8.
     0x79 VoidHold for "exchange" {
@@ -269,14 +273,17 @@ bodies! {
         act: OperatorAction,
     }
 
-    /// Records an instruction that the supervisors carried out themselves, for the audit trail. Only
-    /// supervisors issue this command, and it changes no state. Since rules version 8.
+    /// Adds to the audit trail an operator's instruction that the supervisors carried out without the engine,
+    /// such as draining a node. Only supervisors issue this command, and it changes no state. Since rules
+    /// version 8.
     0x7F AuditNote {
         /// What the operator requested.
         request: crate::operators::ClusterRequest,
-        /// The node's name, the quarantined command's sequence number, or the last epoch before a recovery.
+        /// What `request` applies to, as text: the node, the sequence number of the quarantined command, or
+        /// the last epoch before a recovery.
         subject: crate::ReasonText,
-        /// When the supervisors accepted the instruction. The note is logged later if no sequencer leads.
+        /// When the supervisors accepted the instruction. This can be well before the frame's timestamp,
+        /// because the note cannot be logged while there is no leading sequencer.
         accepted: Nanos,
         /// The operator who issued the instruction, and the reason they gave.
         act: OperatorAction,

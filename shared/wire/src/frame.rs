@@ -46,10 +46,10 @@ pub struct FrameHeader {
     pub timestamp: Nanos,
     /// The epoch in which the frame was sequenced; 0 until then.
     pub epoch: Epoch,
-    /// The incarnation of the source.
+    /// The incarnation number of the node that sent the command. A gateway's increases with each restart.
     pub incarnation: Incarnation,
-    /// The sender's own sequence number, which counts from 1 without gaps in each incarnation. 0 for the
-    /// sequencer's own commands.
+    /// The sender's own sequence number for this command. It has no gaps, and starts again at 1 when a
+    /// gateway restarts as a new incarnation. 0 for the sequencer's own commands.
     pub source_seq: SourceSeq,
     /// The gateway or sequencer that sent it; [`crate::OPERATORS`] for an operator's command.
     pub source: NodeId,
@@ -82,7 +82,7 @@ impl Eq for Frame<'_> {}
 pub struct Origin {
     /// The sending node.
     pub source: NodeId,
-    /// The sending node's incarnation.
+    /// The sending node's incarnation number. A gateway's increases with each restart.
     pub incarnation: Incarnation,
     /// The sending node's own sequence number for this command.
     pub source_seq: SourceSeq,
@@ -191,7 +191,7 @@ impl<'a> Frame<'a> {
         Self::read_verified(bytes)
     }
 
-    /// The extension, if there is one.
+    /// The optional extra fields that follow the command's body, if there are any.
     #[must_use]
     #[inline]
     #[cfg(feature = "exchange")]
@@ -263,7 +263,7 @@ pub fn write_any(to: &mut [u8; MAX_FRAME_LEN], origin: Origin, kind: u8, body: &
     length
 }
 
-/// Adds attachments to the unstamped command in `frame`.
+/// Adds attachments to the command in `frame`, which must not have been sequenced yet.
 ///
 /// # Panics
 /// If the frame would be longer than [`crate::MAX_MESSAGE_LEN`].

@@ -30,10 +30,11 @@
 //!   when sent, and stops the reader.
 //! - A multi-leg transfer omits its last amount, which the zero sum implies. That lets six legs and the
 //!   result of the gateway's duplicate check fit in one frame.
-//! - A ledger batch produces the existing event kinds, with attachments, unless it requests
-//!   [compact](event::compact) events. Gateways request them only if configured to, because consumers may
-//!   rely on each transfer having its own event number. Standalone ledger commands execute as linked chains
-//!   of one operation.
+//! - By default, a ledger batch produces the same event kinds as standalone ledger commands, plus
+//!   attachments. It can instead request [compact](event::compact) events, which pack several transfers into
+//!   one event. Gateways request those only if configured to, because consumers may rely on each transfer
+//!   having its own event number. The engine executes a standalone ledger command like an atomic chain of one
+//!   batch operation.
 
 #![forbid(unsafe_code)]
 

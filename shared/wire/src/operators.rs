@@ -40,7 +40,8 @@ impl Attachment for Receipt {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct Approval {
-    /// The id of the approved instruction, which also identifies its proposal, if any.
+    /// The id of the approved instruction. If the instruction was first logged with a `Propose` command, that
+    /// command has the same id.
     pub id: u64,
     /// The approving operator.
     pub by: OperatorName,
@@ -50,8 +51,9 @@ impl Attachment for Approval {
     const KIND: AttachmentKind = AttachmentKind::Approval;
 }
 
-/// A copy of an operator's command in its last event, which tells readers of events what was requested even
-/// if it was rejected. Since rules version 8.
+/// A copy of an operator's command, attached to the last event that the command produces. It tells programs
+/// that read only events what the operator requested, even if the command was rejected. Since rules version
+/// 8.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Echo<'a> {
     /// The command.
@@ -61,7 +63,7 @@ pub struct Echo<'a> {
 }
 
 impl<'a> Echo<'a> {
-    /// Reads the echo among an event's attachments.
+    /// Reads the copy of the operator's command from an event's attachments, if there is one.
     #[must_use]
     pub fn of(event: Attachments<'a>) -> Option<Self> {
         let (&[kind, low, high], rest) = event.get(AttachmentKind::Echo)?.split_first_chunk::<3>()?;
@@ -69,11 +71,13 @@ impl<'a> Echo<'a> {
         Some(Self { command: AnyCommand::read(kind, body).ok()?, attached: Attachments::read(attached)? })
     }
 
-    /// Adds the echo to an event's attachments: the kind, the body's length, the body and its attachments.
+    /// Attaches this copy of an operator's command to an event. It is encoded as the command's kind, body
+    /// length, body and attachments.
     ///
-    /// The echo is omitted if the event could become too long, which would stop every engine. Supervisors
-    /// accept only commands that fit in a datagram, and those fit even beside the most attachments that an
-    /// order can [return](crate::attachment::MAX_RETURNED_LEN).
+    /// The copy is omitted if it could push the event over the size limit, which would stop every engine.
+    /// This is only a safeguard: supervisors accept only commands that fit in a datagram, and such a command
+    /// fits even in an event that already has the [maximum](crate::attachment::MAX_RETURNED_LEN) of
+    /// attachments echoed from an order.
     pub fn add_to(&self, event: &mut AttachmentBuffer) {
         let (kind, body) = match self.command {
             AnyCommand::Base(command) => (command.kind() as u8, command.body_bytes()),
@@ -91,17 +95,18 @@ impl<'a> Echo<'a> {
 choice!(
     /// The instruction that an [`AuditNote`](crate::extra::AuditNote) records.
     ClusterRequest {
-        /// A sequencer or engine is to take the lead.
+        /// Make a given sequencer the leader, or a given engine the active one.
         Promote = 1,
-        /// A node is to hand its work to others.
+        /// Move a node's work to other nodes.
         Drain = 2,
-        /// A drained or removed node is to work again.
+        /// Return a drained or removed node to service.
         Return = 3,
-        /// A logger or supervisor is to lose its vote.
+        /// Remove a logger or supervisor from the set of voters.
         Remove = 4,
-        /// The cluster is to continue with the remaining loggers.
+        /// After the quorum of loggers is lost, accept possible data loss and continue with the remaining
+        /// ones.
         Recover = 5,
-        /// No engine is to execute a command.
+        /// Make all engines skip a given command in the log.
         Quarantine = 6,
     }
 );

@@ -33,23 +33,26 @@ impl Rules {
 behaviours! {
     /// A command that activates an earlier version is rejected.
     cannot_be_lowered since 2;
-    /// The engine reads a command's extension: it recognises a possible resend, and reports a rejection on
-    /// behalf of the gateway.
+    /// The engine reads the optional fields after a command's body (its extension). They can mark the command
+    /// as a possible resend, or as having failed gateway validation, in which case the engine reports the
+    /// rejection.
     commands_have_extensions since 2;
     /// A cancel or replace finds an order by any ClOrdID that the order has had, not only by its current one.
     former_ids_find_the_order since 2;
     /// A duplicate-ClOrdID rejection includes the state of the order that first used the id.
     duplicates_show_the_order since 2;
-    /// A replace to no more than the filled quantity ends the order instead of being rejected.
+    /// A replace request whose new quantity is at or below the quantity already filled ends the order,
+    /// instead of being rejected.
     replace_below_filled_ends_the_order since 2;
-    /// A bust or correction changes the filled quantity of both orders, and refers to the execution that it
-    /// changes.
+    /// Busting or correcting a trade updates the filled quantity of both of its orders, and the events
+    /// identify the execution report that they amend.
     corrections_change_the_orders since 2;
     /// A session records when its FIX sequence numbers were last reset.
     sessions_record_their_reset since 2;
     /// The engine publishes an event when a trading day starts.
     announces_trading_days since 2;
-    /// The definitions in a snapshot include the rules, the participants and the instruments' settings.
+    /// The reference data (definitions) stored in a snapshot also includes the rules version, the
+    /// participants and the instruments' settings.
     snapshots_define_settings since 2;
 
     /// The engine evicts the oldest client ids when its table fills up, and relies on the gateway's index to
@@ -64,8 +67,8 @@ behaviours! {
     /// Clients open accounts, transfer money and place holds.
     has_ledger since 3;
 
-    /// The engine's limits are part of the log and can be raised. Before, each engine took them from its
-    /// configuration.
+    /// The engine's limits are part of the log and can be raised. Under earlier rules, each engine takes them
+    /// from its configuration.
     limits_are_in_the_log since 4;
     /// The engine distrusts a gateway's duplicate-id check if the session has since been reassigned to
     /// another participant.
@@ -88,8 +91,8 @@ behaviours! {
     /// If a cluster key is configured, stream datagrams use authenticated encryption, which earlier releases
     /// do not support.
     encrypts_streams since 6;
-    /// In an auction, a market order adds quantity at every candidate price but contributes no candidate
-    /// itself. The reference price is also a candidate.
+    /// When an auction chooses its price, a market order counts towards the quantity at every candidate
+    /// price, but does not add a candidate price of its own. The reference price is also a candidate.
     market_orders_name_no_price since 6;
     /// A market buy needs funds only for its actual cost, not for its worst-case (protection) price.
     market_buys_pay_their_cost since 6;
@@ -97,16 +100,17 @@ behaviours! {
     halts_outlast_the_calendar since 6;
     /// A bust or correction restores the last price and the reference price.
     busts_restore_prices since 6;
-    /// With self-trade prevention, fill-or-kill and minimum-quantity checks count other participants' orders
-    /// queued ahead of the participant's own order at the same price.
+    /// Applies when a fill-or-kill or minimum-quantity order with self-trade prevention reaches a price level
+    /// at which its own participant has a resting order. Other participants' orders that are queued ahead of
+    /// that resting order count as available liquidity.
     counts_orders_before_an_own_one since 6;
     /// Reports addressed to a session before its first logon are delivered at that logon.
     delivers_before_first_logon since 6;
     /// The ledger accepts batches, and its events identify the originating request and echo its code and
     /// reference.
     has_ledger_batches since 6;
-    /// A transfer that forwards money to a moved account derives its id from the originating request instead
-    /// of the log position.
+    /// When money is forwarded to an account that has moved to another cluster, the forwarding transfer's id
+    /// is derived from the originating request instead of the log position.
     derives_forwarded_ids since 6;
     /// Clients cannot pay into a cross-cluster transit account, or open an account under a name reserved for
     /// one.
@@ -119,7 +123,8 @@ behaviours! {
     has_quotes since 6;
     /// API keys are stored in the log, and a session can act on behalf of a key or another session.
     has_api_keys since 6;
-    /// A client can list and cancel all orders of its participant, and stop its trading.
+    /// A client can list and cancel its participant's orders across all sessions, and engage the
+    /// participant's kill switch.
     has_participant_scope since 6;
     /// Accounts of the ledger can trade, and an instrument can have a base asset.
     has_assets since 6;
@@ -133,8 +138,8 @@ behaviours! {
     has_proposals since 7;
     /// The engine can assign the id of a new currency or instrument.
     chooses_numbers since 7;
-    /// Customers have capacity quotas and default risk limits, and cannot open accounts in another
-    /// participant's namespace.
+    /// Customers (participants created at run time) have capacity quotas and default risk limits, and cannot
+    /// open accounts in another participant's namespace.
     isolates_customers since 7;
     /// Unused holdings (an account's per-instrument records) are freed at the end of the day.
     frees_holdings since 7;
@@ -147,13 +152,14 @@ behaviours! {
     /// A bust or correction reports any negative balances it causes. The operator can ask for it to be
     /// rejected in that case.
     reports_debts since 7;
-    /// Participant-wide requests also find orders on sessions that were reassigned before rules version 4.
+    /// A request that covers all of a participant's orders also finds those on sessions that were reassigned
+    /// to another participant before rules version 4 was active.
     finds_all_orders_of_participant since 7;
     /// When a request reuses an idempotency key that the engine may have evicted, the gateway supplies the
     /// original outcome.
     recalls_forgotten_ids since 7;
-    /// A ledger operation can preserve ordering by asking to be rejected if its predecessor got a retryable
-    /// rejection.
+    /// A client can flag a ledger operation so that it is rejected whenever the previous operation got a
+    /// retryable rejection. The client can then retry both in their original order.
     keeps_order_of_operations since 7;
     /// A balance's upper bound also counts holds placed before the bound was set.
     bounds_count_all_holds since 7;
@@ -164,18 +170,19 @@ behaviours! {
     /// When a post or void is rejected because the hold is not open, the operation is attached to the
     /// rejection.
     names_unknown_holds since 7;
-    /// Unfunded market buys are ignored when deciding on an auction extension and computing the indicative
-    /// price.
+    /// Market buy orders that their account cannot pay for are ignored when deciding on an auction extension
+    /// and computing the indicative price.
     leaves_out_unfunded_buys since 7;
-    /// All entries of a mass quote are checked against the price corridors that applied before the mass
-    /// quote.
+    /// All entries of a mass quote are checked against the price corridors (volatility limits) that applied
+    /// when the mass quote arrived, even if an earlier entry trades and moves the price.
     quotes_share_corridors since 7;
-    /// Self-trade prevention acts before a price outside a corridor interrupts trading.
+    /// If a match would be both a self-trade and outside a price corridor (a volatility limit), self-trade
+    /// prevention is applied first, before trading is interrupted.
     prevents_self_trades_first since 7;
-    /// Market-maker protection can count quantities, quotes can be pulled at a halt or a disconnect, and
-    /// events say why.
+    /// Market-maker protection can limit the traded quantity. Quotes can be cancelled automatically on a halt
+    /// or a disconnect. Events say why quotes were cancelled.
     protects_quantities since 7;
-    /// A cancel or status request finds a quote by the id of its entry.
+    /// A cancel or status request can identify a quote by its QuoteEntryID.
     finds_quotes_by_entry since 7;
     /// A logon without a MsgSeqNum (a binary-protocol logon) leaves the FIX sequence numbers unchanged.
     keeps_fix_numbers since 7;
@@ -183,22 +190,25 @@ behaviours! {
     reports_holdings since 7;
     /// An operator can change the phase of all instruments without lifting halts.
     can_keep_halts since 7;
-    /// ITCH shows the quantity of each trade of an auction.
+    /// The ITCH market data feed shows the quantity of each individual trade in an auction.
     sizes_auction_trades since 7;
 
-    /// A request can name the trading day of its first attempt, and is rejected once that day has ended.
+    /// A retried request can state when it was first sent. It is rejected if a trading day has ended since
+    /// then, because the engine can then no longer detect a duplicate.
     rejects_late_retries since 8;
     /// Customers cannot open the accounts of the payment service, `payments-*` and `clearing-*`.
     reserves_service_names since 8;
-    /// The name of a new account has no blanks at its ends and no invisible characters.
+    /// A new account's name must not start or end with whitespace, or contain invisible characters.
     rejects_deceptive_names since 8;
     /// An API key needs the same scopes to post a hold as to place it.
     checks_scopes_of_posts since 8;
-    /// Lowering a limit of an unused exchange keeps the ledger's history id.
+    /// Lowering a capacity limit recreates the state of an exchange that is still unused. The ledger's
+    /// history id, by which other clusters identify this cluster's log, survives that step.
     lower_limits_keep_history since 8;
-    /// A session that has logged out keeps its cancel-on-disconnect delay when the log's time is reset.
+    /// When an operator rewinds the log's time with `ResetTime`, a session that has logged out still gets its
+    /// cancel-on-disconnect grace period.
     disconnect_delays_outlast_resets since 8;
-    /// An operator's command is echoed in one of its events, and supervisors note operations on nodes in the
-    /// log.
+    /// A copy of each operator command is attached to one of its events, and supervisors record operations on
+    /// nodes (such as a drain) in the log.
     audits_operators since 8;
 }

@@ -25,8 +25,9 @@ pub enum TextError {
     NotPrintable,
 }
 
-/// Displays printable ASCII unchanged, including quotes and backslashes, because callers use the result as
-/// data. Other bytes, which no valid field has, are escaped so that a log line stays one line.
+/// Formats the bytes of a string field. Printable ASCII is left unchanged, even quotes and backslashes,
+/// because callers also use the output as the field's value. Other bytes occur only in invalid fields, and
+/// are escaped so that they cannot split a log line.
 #[derive(Clone, Copy, Debug)]
 pub struct Printable<'a>(pub &'a [u8]);
 
@@ -106,7 +107,8 @@ macro_rules! text {
     };
 }
 
-/// Defines a fixed-length string type whose bytes are displayed directly, without long-id decoding.
+/// Defines a fixed-length string type that always stores its text verbatim, unlike the id types, which can
+/// hold a longer string in packed form.
 macro_rules! short_text {
     ($(#[$doc:meta])* $name:ident[$len:literal]) => {
         text!($(#[$doc])* $name[$len]);

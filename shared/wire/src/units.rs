@@ -68,7 +68,8 @@ number_type!(
     Incarnation(u32)
 );
 number_type!(
-    /// The number of a command within one incarnation of its gateway. The first is 1.
+    /// A gateway's own sequence number for a command. It starts at 1 each time the gateway starts (as a new
+    /// incarnation).
     SourceSeq(u64)
 );
 number_type!(
@@ -146,9 +147,9 @@ impl Outbound {
 }
 
 impl ReportSeq {
-    /// The overflow guard for report numbers. At this value the gateway logs the client out, and the next
-    /// logon restarts the numbering. Until then the session gets no drop copies, which saves the remaining
-    /// numbers for events about its open orders and holds.
+    /// Keeps a session's 32-bit report number from overflowing. When the number reaches this value, the
+    /// gateway logs the client out, and the next logon restarts the numbering. Until that logon the session
+    /// gets no drop copies, which saves the remaining numbers for events about its own open orders and holds.
     pub const LIMIT: Self = Self(4_000_000_000);
 
     /// The number after this one.

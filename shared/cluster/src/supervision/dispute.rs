@@ -10,7 +10,7 @@ use wire::{Nanos, NodeId};
 /// The interval of warnings about an open dispute.
 const WARNING_INTERVAL: Nanos = Nanos(5 * Nanos::SECOND.0);
 
-/// Why the open dispute cannot be settled yet.
+/// Why the supervisors cannot yet decide which of two diverged engines is wrong.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum DisputeBlocker {
     /// These live engines have not yet reported the result of their replay.
@@ -67,7 +67,8 @@ impl Supervisor {
         (disputes.number > 0).then(|| Message::Disputes(disputes.clone()))
     }
 
-    /// Proposes opening a reported dispute, provided that none is open and both processes are alive.
+    /// Proposes opening a dispute when an engine has recently reported that two engines' states differ. No
+    /// other dispute may be open, and both engine processes must be alive.
     pub(super) fn open_dispute(&self, now: Nanos) -> Option<ControlRecord> {
         let Disputes { number, open: None, .. } = self.control.disputes() else { return None };
         let fresh = |at: Nanos| now.since(at) < self.timeouts.failover;
@@ -113,9 +114,10 @@ impl Supervisor {
         Some(why)
     }
 
-    /// Decides which processes of the open dispute to fence. Only the replays of live processes count, so an
-    /// operator can exclude an engine by stopping it. A process that appears dead is still fenced if its
-    /// digest is wrong, because it might come back.
+    /// Decides which of the two diverged engine processes to fence, by comparing their digests with the
+    /// result of replaying the log. Only the replays of live processes count, so an operator can exclude an
+    /// engine by stopping it. A process that appears dead is still fenced if its digest is wrong, because it
+    /// might come back.
     fn decide_dispute(&self, now: Nanos) -> Option<Result<Vec<FencedEngine>, DisputeBlocker>> {
         let Disputes { number, open: Some(open), .. } = self.control.disputes() else { return None };
         let here =
@@ -140,8 +142,8 @@ impl Supervisor {
         })
     }
 
-    /// Whether a process of the dispute has ended or failed. For the first failover timeout after this
-    /// supervisor learned of the dispute, missing heartbeats do not count.
+    /// Whether one of the diverged engine processes has restarted or stopped sending heartbeats. Missing
+    /// heartbeats count only once this supervisor has known of the dispute for a full failover timeout.
     fn has_ended(&self, now: Nanos, process: &DisputedDigest) -> bool {
         match self.heartbeat_of(now, process.engine) {
             Some(heartbeat) => heartbeat.token != process.token,
@@ -149,8 +151,8 @@ impl Supervisor {
         }
     }
 
-    /// Builds the fencing entry for a wrong process, using the divergence point from its own replay if it
-    /// reported one.
+    /// Builds the record that fences an engine process whose state is wrong. If that engine's own replay of
+    /// the log found where it diverged, the record gives that position.
     fn fence(&self, number: u64, open: &Dispute, process: &DisputedDigest) -> FencedEngine {
         let own = self.disputes.findings.get(&process.engine).map(|finding| finding.differs);
         let differs = own

@@ -15,8 +15,9 @@ impl Supervisor {
             Some(hot) if self.control.is_fenced(hot.engine, hot.token) => {
                 (ChangeReason::Diverged, Some((hot.engine, hot.token)))
             }
-            // An engine took a higher term but failed before it could announce that to the supervisors. The
-            // engines that know of it ignore the recorded hot engine.
+            // Engines report a term higher than the recorded one: some engine took over, but failed before it
+            // could tell the supervisors. Engines that have seen that term ignore the recorded hot engine, so
+            // appoint one in a new term.
             Some(_)
                 if self.overtaken_since.is_some_and(|since| now.since(since) >= self.timeouts.failover) =>
             {
@@ -71,7 +72,8 @@ impl Supervisor {
         (heartbeat.ready && !self.control.is_fenced(node, heartbeat.token)).then_some(heartbeat.token)
     }
 
-    /// Records that the successor took over by itself.
+    /// Proposes recording in the control log that a standby engine has taken over as the hot engine by
+    /// itself.
     pub(super) fn record_takeover(&self) -> Option<ControlRecord> {
         let known = self.control.hot_engine()?;
         let hot = self.takeover.filter(|taken| taken.rank() > known.rank())?;
@@ -87,8 +89,8 @@ impl Supervisor {
             .then_some(ControlRecord::Standbys { term, engine, successor, snapshot_writer })
     }
 
-    /// The successor of this hot engine and the engine that writes snapshots. A successor stays the same as
-    /// long as it is available.
+    /// Chooses the successor (the standby that takes over if `hot` fails) and the engine that writes
+    /// snapshots. The `current` successor is kept as long as it is available and not drained.
     fn standbys(&self, now: Nanos, hot: NodeId, current: Option<NodeId>) -> (Option<NodeId>, Option<NodeId>) {
         let engines = self.roster.engines.iter().copied();
         let mut available: Vec<_> =
@@ -125,8 +127,9 @@ impl Supervisor {
             None => Some(ChangeReason::Silent),
             Some(heartbeat) if heartbeat.token != hot.token => Some(ChangeReason::Restarted),
             Some(heartbeat) if !heartbeat.ready => {
-                // An engine that is shutting down reports not ready in order to be replaced. Skip the base
-                // timeout, and wait only for the backoff added by false alarms.
+                // An engine that is shutting down reports that it is not ready, in order to be replaced, so
+                // do not wait for the full failover timeout. Wait only for the extra time, if any, that was
+                // added to the timeout after engines were replaced needlessly.
                 let delay = patience.since(self.timeouts.failover);
                 let ready_at = self.hot_engine_ready_at.max(self.hot_engine_since);
                 (now.since(ready_at) >= delay).then_some(ChangeReason::Stalled)

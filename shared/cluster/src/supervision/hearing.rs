@@ -48,7 +48,9 @@ impl Supervisor {
     pub fn poll_hearing(&mut self, now: Nanos) -> (Hearing, Nanos) {
         let hears = self.hears_majority(now) || planted(Fault::LeadWhileDeaf);
         if hears {
-            // Time without a majority counts as a pause: most hosts may have been busy with the same command.
+            // Tell the failure detectors that this supervisor can observe heartbeats. They treat any gap
+            // between these calls as a pause and extend their timeouts. That includes time without a
+            // majority, when most hosts may have been busy with the same long-running command.
             let usual_gap = Nanos(self.timeouts.failover.0 / 2).max(Nanos(2 * self.timeouts.announce.0));
             self.sequencer_detector.timeout.observe(now, usual_gap);
             self.engine_detector.timeout.observe(now, usual_gap);

@@ -17,8 +17,9 @@ const REQUEST_VALIDITY: u64 = 4;
 /// The maximum number of pending instructions. Urgent ones are admitted up to twice this limit.
 const MAX_RECEIVED: usize = 64;
 
-/// Already accepted instructions are evicted once the table reaches this size, which limits the responses
-/// that each announcement repeats.
+/// Once the table of received instructions reaches this size, those already accepted are evicted. The
+/// supervisor periodically resends a response for each accepted instruction in the table, so this limits that
+/// traffic.
 const MAX_ANSWERED: usize = 16;
 
 /// An instruction with the times of its first and last arrival.
@@ -90,8 +91,9 @@ impl Supervisor {
         self.instructions.applied_at = now;
     }
 
-    /// The acceptance time to record for an instruction. The control log's time never goes backwards, so if
-    /// wrong clocks have pushed it into the future, it keeps advancing from there.
+    /// The acceptance time to record for an instruction, which is normally the current time. Recorded times
+    /// must never go backwards, though. If a wrong clock has left the latest one in the future, this returns
+    /// that time plus the time elapsed since it was recorded.
     fn record_time(&self, now: Nanos) -> Nanos {
         let (time, latest) =
             (self.instructions.clock_offset.add_to(now), self.control.operators().latest_time());
@@ -121,8 +123,9 @@ impl Supervisor {
 
     /// Proposes the first pending instruction that can be accepted now.
     pub(super) fn accept_instruction(&self, now: Nanos) -> Option<ControlRecord> {
-        // After a restore, only the leading sequencer knows which operator command numbers the log has used.
-        // Wait for its heartbeat before assigning one.
+        // Each operator command gets the next sequential number. After a restore from a backup, only the
+        // leading sequencer knows which numbers the log has already used, so wait for its heartbeat before
+        // assigning one.
         let knows_numbers = self.control.operators().last_command() > 0
             || self.control.epoch().0 <= 1
             || self.leader_heartbeat().is_some_and(|leading| leading.open);
@@ -217,8 +220,9 @@ impl Supervisor {
         if leads {
             let rejections = self.open_instructions(now).filter_map(|instruction| {
                 let why = self.rejection(now, instruction)?;
-                // Delay a `VoteNeeded` rejection. Heartbeats lag slightly behind the commit index, so the
-                // other loggers may yet turn out to be caught up.
+                // Wait before rejecting a logger's removal on the grounds that the other voters are not
+                // caught up (`VoteNeeded`). Their heartbeats lag slightly behind the commit index, so they
+                // may turn out to be caught up after all.
                 let age = now.since(self.instructions.received.get(&instruction.id)?.first);
                 let is_early =
                     matches!(why, InstructionRefusal::VoteNeeded(_)) && age.0 < 2 * self.timeouts.failover.0;

@@ -6,7 +6,8 @@ use crate::electorate::Voter;
 use crate::message::NodeHeartbeat;
 use wire::{Incarnation, Nanos, NodeId, Seq};
 
-/// How many failover timeouts to wait for the leading sequencer's `UsedIncarnations` report.
+/// How many failover timeouts to wait for the leading sequencer to report the gateways' incarnation numbers
+/// in the log (`UsedIncarnations`), before issuing a number without that report.
 const REPORT_TIMEOUT: u64 = 8;
 
 impl Supervisor {
@@ -28,14 +29,16 @@ impl Supervisor {
         })
     }
 
-    /// The value that a gateway's new incarnation must exceed, because the log may contain incarnations that
-    /// this control log did not issue. Returns `None` while that value is unknown.
+    /// The highest incarnation number that `gateway` has used in the sequenced log, which its next one must
+    /// exceed. The supervisors' own records are not enough, because their control log may have been recreated
+    /// since. Returns `None` while the number is unknown.
     fn used_incarnation(&self, now: Nanos, gateway: NodeId) -> Option<Incarnation> {
         if let Some(used) = &self.used_incarnations {
             return Some(used.get(&gateway).copied().unwrap_or_default());
         }
-        // No report is needed in epoch 1, which only starts from empty logs. A leader on an older release
-        // never reports, so the wait also has a timeout.
+        // The leading sequencer has not reported the used numbers. That report is unnecessary if this control
+        // log has already issued the gateway a number, or in epoch 1, which always starts from empty logs. A
+        // leader on an older release never reports, so the wait also has a timeout.
         let is_known = self.control.issued_incarnation(gateway).is_some()
             || self.control.epoch().0 == 1
             || self
@@ -44,12 +47,14 @@ impl Supervisor {
         is_known.then_some(Incarnation(0))
     }
 
-    /// Whether a logger runs a superseded incarnation and can safely be issued a new one. This happens when
-    /// the logger was once started without its disk mounted, and later returns with the original disk.
+    /// Whether a logger reports an older incarnation number than the last one issued to it, and can safely be
+    /// issued a new one. This happens if the logger was once started without its disk mounted, got a new
+    /// number for the empty log, and later returns with the original disk.
     ///
-    /// The old incarnation's vote must be dispensable. It is if the other voters form a majority. It also is
-    /// if so many votes are permanently lost that no majority is possible: an operator then decides how to
-    /// recover, and must see this logger among the survivors.
+    /// A new number cancels the old incarnation's vote, which is safe in two cases. Either the other voters
+    /// form a majority without it, or so many votes are permanently lost that no majority is possible even
+    /// with it. In the second case an operator decides how to recover, and must see this logger among the
+    /// survivors.
     fn is_outdated(&self, now: Nanos, node: NodeId, heartbeat: NodeHeartbeat) -> bool {
         let voters = self.control.current_voters();
         let replaced = self
@@ -65,8 +70,9 @@ impl Supervisor {
         others >= voters.majority() || left < voters.majority()
     }
 
-    /// Whether a logger's incarnation was issued by an earlier control log, and the logger was absent when
-    /// the current control log was created.
+    /// Whether the supervisors have no record of this logger's incarnation number. That happens if their
+    /// control log was recreated while the logger was down, so that its number comes from the previous
+    /// control log.
     fn is_foreign(&self, node: NodeId) -> bool {
         let (current, next) = (self.control.current_voters(), self.control.next_voters());
         !current.is_empty()

@@ -11,7 +11,8 @@ use wire::{Nanos, NodeId, Position};
 /// keeps resending it while it waits.
 const REQUEST_VALIDITY: u64 = 4;
 
-/// The stopped engines and the operator's request.
+/// Tracks the engines that have stopped at a command that makes them panic, and an operator's request to
+/// quarantine (skip) that command.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct QuarantineRequests {
     /// For each engine that has reported stopping: its process token and the position of the offending
@@ -32,8 +33,8 @@ impl Supervisor {
         self.quarantine_requests.request = Some((request, now));
     }
 
-    /// The announcement of all quarantined commands. There is none before the first grant: engines take an
-    /// empty list as proof that nothing is quarantined.
+    /// The announcement of all quarantined commands. Nothing is announced before the first epoch is granted,
+    /// because engines would take an empty list as proof that nothing is quarantined.
     pub(super) fn quarantine_announcement(&self) -> Option<Message> {
         self.control.highest_grant()?;
         Some(Message::Quarantined(self.control.quarantined().to_vec()))

@@ -75,8 +75,9 @@ impl Supervisor {
         Some(QuorumLoss {
             after: grant.epoch,
             voters: voters.clone(),
-            // A superseded voter is not lost if it is alive. Its logger may have been issued a new
-            // incarnation while its disk was missing, and then returned with the original disk.
+            // A voter's data is lost if its logger was issued a newer incarnation number, unless the old
+            // incarnation is sending heartbeats again. That happens if the logger got the new number while
+            // its disk was missing, and then returned with the original disk.
             replaced: voters
                 .iter()
                 .filter(|voter| self.is_replaced(*voter) && !self.is_present(now, *voter))
@@ -112,7 +113,8 @@ impl Supervisor {
         })
     }
 
-    /// The operator's recovery order, if it covers the current state and is not recorded yet.
+    /// The operator's order to continue with the surviving loggers, if it has not expired, still matches
+    /// those loggers, and is not yet in the control log.
     fn current_order(&self, now: Nanos) -> Option<&RecoveryOrder> {
         let (order, at) = self.quorum_watch.order.as_ref()?;
         let fresh = now.since(*at) < Nanos(self.timeouts.failover.0 * REQUEST_VALIDITY);

@@ -15,8 +15,9 @@ pub(super) struct Acknowledged {
     /// be suspected of a rollback.
     token: u64,
     upto: (Epoch, Seq),
-    /// The token of a process that lacked acknowledged frames, and when that was first seen. The process
-    /// remains a suspect even after it catches up.
+    /// A logger process that is suspected of running on a rolled-back disk, because it lacked frames that its
+    /// predecessor had acknowledged: its token, and when that was first seen. The process remains a suspect
+    /// even after it catches up.
     suspect: Option<(u64, Nanos)>,
 }
 
@@ -32,8 +33,8 @@ impl Supervisor {
         if incarnation < known.incarnation || known.suspect.is_some_and(|(suspect, _)| suspect == token) {
             return;
         }
-        // A shorter log is no evidence once the logger has promised a later epoch, which may legitimately
-        // truncate it.
+        // A log that ends before the last acknowledged frame suggests a disk rollback, unless the logger has
+        // since promised a later epoch, whose leader may legitimately have truncated the log.
         let lacks_frames = promised <= known.upto.0 && (position.epoch, position.seq) < known.upto;
         if lacks_frames && token != known.token && !planted(Fault::TrustOldDisk) {
             known.suspect = Some((token, now));

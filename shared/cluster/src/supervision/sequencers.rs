@@ -147,9 +147,10 @@ impl Supervisor {
         Some(ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why })
     }
 
-    /// The initial voters of a new control log, once enough loggers are reachable. Normally all are required,
-    /// since any of them could have the most up-to-date log. After a restore that log is known, so a majority
-    /// that includes a holder of it is enough.
+    /// Chooses the first voting loggers when the supervisors' control log is new. Returns `None` until enough
+    /// loggers are reachable. Normally all are required, since any of them could have the most up-to-date
+    /// log. After a restore from a backup, the restored log is known to be the most up to date, so a majority
+    /// is enough if one of its members has that log.
     fn first_voters(&self, now: Nanos) -> Option<Vec<Voter>> {
         let loggers = &self.roster.loggers;
         let present: Vec<_> = loggers.iter().filter_map(|node| self.present_logger(now, *node)).collect();

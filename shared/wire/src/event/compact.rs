@@ -29,8 +29,9 @@ const _: () = {
     assert!(TRANSFERS_AT + transfers * MAX_TRANSFER_LEN + TRAILER_LEN <= MAX_MESSAGE_LEN);
 };
 
-/// Record flags, which share a byte with [`Step::OWN_CREDIT`]. `WIDE` means that amounts have 128 bits
-/// instead of 64; `HAS_REFERENCE` means that a reference follows the amounts.
+/// Flags in the first byte of each transfer record in a compact event. That byte also holds
+/// [`Step::OWN_CREDIT`]. `WIDE` means that amounts have 128 bits instead of 64; `HAS_REFERENCE` means that a
+/// reference follows the amounts.
 const WIDE: u8 = 0x40;
 const HAS_REFERENCE: u8 = 0x80;
 
@@ -189,7 +190,8 @@ pub fn begin(to: &mut [u8; MAX_FRAME_LEN], metadata: EventMetadata, token: u64) 
 }
 
 /// Appends a transfer to the compact event at the start of `event` and returns the new length. The transfer
-/// must belong to the same batch, and be neither a hold nor part of a linked chain.
+/// must belong to the batch that the event was started for, and be neither a hold nor one of several
+/// atomically linked operations.
 ///
 /// # Panics
 /// If `event` has no space for [`MAX_TRANSFER_LEN`] more bytes.

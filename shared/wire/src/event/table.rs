@@ -287,16 +287,16 @@ bodies! {
         /// Reserved; written as zero.
         reserved: [u8; 4],
     }
-    /// A gateway's incarnation has begun.
+    /// A gateway has started or restarted, as a new incarnation.
     0x90 GatewayOpened {
         /// The gateway.
         gateway: NodeId,
         /// Reserved; written as zero.
         reserved: [u8; 2],
-        /// Its incarnation.
+        /// The gateway's incarnation number, which increases with each restart.
         incarnation: crate::Incarnation,
     }
-    /// A session is logged on. One gateway owns it.
+    /// A client session has logged on. The gateway that it logged on through is its only owner.
     0x91 SessionOpened {
         /// The gateway that now owns the session.
         gateway: NodeId,
@@ -304,7 +304,7 @@ bodies! {
         reset: crate::command::ResetSeqNums,
         /// Reserved; written as zero.
         reserved: u8,
-        /// The incarnation of that gateway.
+        /// The owning gateway's incarnation number, which increases with each restart.
         incarnation: crate::Incarnation,
     }
     /// A session has ended.
@@ -316,32 +316,33 @@ bodies! {
         /// Reserved; written as zero.
         reserved: [u8; 5],
     }
-    /// The FIX sequence numbers of a session, for the gateway that logs it on. Precedes [`SessionOpened`].
+    /// Gives a session's stored FIX sequence numbers to the gateway through which the client is logging on.
+    /// Precedes [`SessionOpened`].
     0x93 SessionNumbers {
         /// The next MsgSeqNum (34) expected from the client. No message with this or a higher number has
         /// reached the exchange.
         next_client_seq: u32,
         /// The delivery watermark: the last report known to have been sent to the client.
         told: ReportSeq,
-        /// An upper bound on the MsgSeqNum (34) used for report `told`; 0 if there has been no such report
-        /// since the last sequence reset.
+        /// An upper bound on the MsgSeqNum (34) of the last report known to have been sent to the client
+        /// (`told`); 0 if there has been no such report since the last sequence reset.
         marked: u64,
         /// The highest MsgSeqNum (34) that a gateway may have used for a message to the client; 0 if none.
         numbered: u64,
         /// The last report that may have been sent. Reports after `told` up to this one are in doubt: a
         /// gateway may have sent them and failed before recording it.
         doubtful: ReportSeq,
-        /// Client messages below this MsgSeqNum (34) went to a gateway that failed or was partitioned. Any
-        /// responses that the gateway generated locally are unknown.
+        /// Client messages with a MsgSeqNum (34) below this value were received by a gateway that later
+        /// failed or was partitioned. That gateway may have answered some of them itself, and the new gateway
+        /// cannot know those responses.
         orphaned_below: u32,
     }
-    /// Both FIX sequence numbers of a session are 1 again, and no gateway owns it. Sent to all gateways.
-    /// Since rules version 2.
+    /// A session's inbound and outbound FIX sequence numbers were reset to 1, and the session is not logged
+    /// on at any gateway. Sent to all gateways. Since rules version 2.
     0x94 SessionReset {
         /// The session.
         session: SessionId,
-        /// The operator who ordered the reset, and their reason. Empty if the start of a session day caused
-        /// it.
+        /// The operator who ordered the reset, and their reason. Empty for the automatic daily reset.
         act: OperatorAction,
     }
     /// An order was accepted.
@@ -592,7 +593,8 @@ bodies! {
         currency: CurrencyId,
         /// Whether the hold was posted, was voided or expired.
         action: HoldAction,
-        /// Since rules version 4, the first byte holds [`HoldResolved::refusal`]. The rest is zero.
+        /// Since rules version 4, the first byte holds the destination cluster's reason for rejecting a
+        /// cross-cluster transfer (see [`HoldResolved::refusal`]). The rest is zero.
         reserved: [u8; 5],
         /// The amount that was moved.
         posted: Money,
@@ -858,7 +860,7 @@ bodies! {
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// An auction has found its price. The fills follow.
+    /// An auction has uncrossed at the given price. The events for its fills follow this one.
     0xCF AuctionUncrossed {
         /// The instrument.
         instrument: InstrumentId,
@@ -945,8 +947,9 @@ bodies! {
         /// The operator who issued the command, and the reason they gave.
         act: OperatorAction,
     }
-    /// An account has moved to another cluster, by this command or an earlier one. One event per currency
-    /// reports the balance that remains in this cluster. Since rules version 5.
+    /// An account has moved to another cluster. A `MoveAccount` command produces one of these events per
+    /// currency, even if the account had already moved, to report the balance that remains in this cluster.
+    /// Since rules version 5.
     0xD7 AccountMoved {
         /// The account.
         account: AccountId,

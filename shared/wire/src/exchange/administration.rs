@@ -52,8 +52,9 @@ pub struct Debt {
 }
 
 impl Debt {
-    /// Returns the debts attached to an event. They appear on the no-op `LimitRaised` that concludes a bust
-    /// or correction, or on a rejection caused by [`UnlessDebt`].
+    /// Returns the debts (negative balances caused by a trade bust or correction) attached to an event. If
+    /// the command was executed, they are on its last event, a `LimitRaised` that changes no limit and only
+    /// serves as a carrier. If it was rejected because of [`UnlessDebt`], they are on the rejection.
     #[must_use]
     pub fn all_of(attached: Attachments<'_>) -> &[Self] {
         attached

@@ -33,23 +33,26 @@ attachments! {
     /// Turns a mass cancel into a dead man's switch that fires after this many milliseconds, unless another
     /// such request arrives first. 0 disarms it.
     CancelAfter(u32);
-    /// The instrument's last price after a bust or correction; 0 if no trade stands.
+    /// The instrument's last price after a bust or correction; 0 if no unbusted trade remains.
     LastPrice(Price);
-    /// With [`CancelAfter`], selects the sending session's own dead man's switch, which is independent of the
-    /// order owner's. The value is always 1.
+    /// Accompanies [`CancelAfter`] when a session acts on behalf of another session or an API key. It selects
+    /// a dead man's switch that belongs to the sending session, and is independent of the switch of the
+    /// orders' owner. The value is always 1.
     OwnSwitch(u8);
-    /// On a logon that resets sequence numbers, also restarts report numbers at 1, provided that all reports
-    /// have been delivered. The value is always 1.
+    /// Attached to a logon that resets the FIX sequence numbers. Asks the engine to restart the session's
+    /// report numbers (its count of events for that session) at 1 too, provided that all reports have been
+    /// delivered. The value is always 1.
     Renumber(u8);
-    /// Controls a participant's self-service kill switch in a participant-wide mass cancel: 1 cancels and
-    /// engages the switch, 0 only releases it. Echoed in the response.
+    /// Attached to a mass cancel of all of a participant's orders, to operate the participant's self-service
+    /// kill switch. 1 cancels the orders and engages the switch; 0 releases the switch and cancels nothing.
+    /// Echoed in the response.
     KillSwitch(u8);
     /// The quantity of market buys that an instrument's auction would exclude for lack of funds. Attached to
     /// an otherwise unchanged `BandsChanged`. Since rules version 7.
     UnfundedBuys(Qty);
-    /// A timestamp of the log that the client had seen before it first sent this request. If a trading day has
-    /// ended since, the engine no longer knows whether it executed the request, and rejects it. Since rules
-    /// version 8.
+    /// Tells the engine how old a retried request can be: holds a log timestamp that the client had seen
+    /// before it first sent the request. If a trading day has ended since then, the engine cannot tell
+    /// whether it already executed the request, and rejects it. Since rules version 8.
     FirstAttempt(Nanos);
 }
 

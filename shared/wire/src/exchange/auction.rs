@@ -43,9 +43,9 @@ pub struct PriceControls {
     pub extensions: u8,
     /// Reserved; written as zero.
     pub reserved: u8,
-    /// The length of the call after a volatility interruption, in milliseconds.
+    /// The length of the auction call phase that a volatility interruption starts, in milliseconds.
     pub interruption_ms: u32,
-    /// The length of an extension, in milliseconds.
+    /// The time by which each extension prolongs an auction's call phase, in milliseconds.
     pub extension_ms: u32,
     /// The maximum random delay added to the scheduled end of a call phase, in milliseconds.
     pub random_end_ms: u32,
@@ -55,7 +55,7 @@ impl PriceControls {
     /// The upper limit for each duration setting: one hour.
     pub const MAX_MS: u32 = 3_600_000;
 
-    /// Whether continuous trading has a corridor.
+    /// Whether a price corridor is set that can interrupt continuous trading.
     #[must_use]
     pub const fn interrupts(&self) -> bool {
         self.static_corridor.0 != 0 || self.dynamic_corridor.0 != 0
@@ -120,8 +120,9 @@ impl CallReason {
     }
 }
 
-/// Tells when an auction's call phase will end automatically. Attached to a `PhaseChanged`, whose old and new
-/// phases are equal unless trading was interrupted.
+/// Tells when an auction's call phase will end automatically. It is attached to a `PhaseChanged` event. For a
+/// volatility interruption, that event is a real phase change. Otherwise it only carries this attachment, and
+/// its old and new phases are equal.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -133,6 +134,7 @@ pub struct Call {
     pub extensions: u8,
     /// The earliest time at which the call phase can end. This may be disclosed to traders.
     pub earliest: Nanos,
-    /// The call ends with the first command at or after this time. Members must not learn it in advance.
+    /// The call phase ends at the first command whose timestamp is at or after this time. Traders must not
+    /// learn this time in advance.
     pub ends: Nanos,
 }

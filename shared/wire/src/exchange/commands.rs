@@ -36,7 +36,7 @@ pub enum ResetSeqNums {
     Yes = 1,
 }
 
-/// Whether a gateway that logs a session on needs its FIX sequence numbers.
+/// Whether a gateway asks the engine for a session's stored FIX sequence numbers when the client logs on.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -50,8 +50,9 @@ pub enum SequenceNumberRequest {
 }
 
 /// The maximum number of locally generated messages (heartbeats, gateway rejections) that a gateway may send
-/// to a client after its last committed [`SessionMark`]. After a failover, the new gateway skips this many
-/// FIX sequence numbers to avoid reusing any.
+/// to a client after the last committed [`SessionMark`], the command that records in the log which sequence
+/// numbers the gateway has used. After a failover, the new gateway skips this many FIX sequence numbers to
+/// avoid reusing any.
 pub const MOST_UNMARKED: u64 = 65_536;
 
 /// The former name of [`SequenceNumberRequest`].

@@ -17,8 +17,8 @@ pub const FIRST_CREATED: u32 = 100_000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 pub struct CustomerTerms {
-    /// The maximum number of accounts. Each additional currency in an account also counts towards this quota,
-    /// but is never rejected because of it.
+    /// The maximum number of accounts. Each additional currency that an account holds also counts as one
+    /// account, but adding a currency is allowed even when the quota is exhausted.
     pub accounts: u32,
     /// The maximum number of (account, instrument) pairs that have orders, shares or limits, or had an order
     /// during this trading day.
@@ -93,8 +93,9 @@ impl Attachment for SessionLogin {
     const KIND: AttachmentKind = AttachmentKind::SessionLogin;
 }
 
-/// Extracts the owner's id (`12`) from an account name like `participants:12:accounts:main`. The last part
-/// must have at least two characters, which makes the name too long to have existed before rules version 6.
+/// Extracts the owner's id (`12`) from an account name like `participants:12:accounts:main`. The part after
+/// `accounts:` must have at least two characters. That makes the name too long for rules versions before 6,
+/// so no older account is mistaken for one with an owner in its name.
 #[must_use]
 pub fn owner_in_name(name: &str) -> Option<&str> {
     let (owner, own_name) = name.strip_prefix("participants:")?.split_once(":accounts:")?;

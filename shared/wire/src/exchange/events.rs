@@ -26,7 +26,7 @@ impl<'a> Event<'a> {
         self.data()
     }
 
-    /// The extension, if there is one.
+    /// The optional extra fields that follow the event's body, if there are any.
     #[must_use]
     pub fn extension(&self) -> Option<EventExtension<'a>> {
         EventExtension::read(self.header().kind, self.parts().0)

@@ -65,12 +65,13 @@ pub struct GatewayRefusal {
 pub struct IdCheck {
     /// The sequence number up to which the gateway's index was complete.
     pub checked: Seq,
-    /// The order that had this id, or was the target of a request with this id, as of `checked`; 0 if the id
-    /// was unused.
+    /// The order that the ClOrdID refers to, according to the log up to `checked`: either an order with that
+    /// ClOrdID, or the target of a cancel or replace request with that ClOrdID. 0 if the id was unused.
     pub known: OrderId,
 }
 
-/// An [`IdCheck`] of both ids of a cancel or replace.
+/// The gateway's lookup results (see [`IdCheck`]) for both the ClOrdID and the OrigClOrdID of a cancel or
+/// replace.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -92,8 +93,8 @@ pub struct Resent<C: Copy> {
     pub possible_resend: PossibleResend,
 }
 
-/// Identifies the order in a rejected status request when that order has finished and the engine has evicted
-/// its final state.
+/// Added to the rejection of a status request if the queried order has finished and the engine has evicted
+/// its final state. The order id is all that can still be reported.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -258,7 +259,8 @@ impl<'a> CommandExtension<'a> {
 
 const REJECTION_LEN: usize = size_of::<GatewayRefusal>();
 
-// Extensions are untagged, so those of a cancel or replace must differ in length.
+// An extension has no type tag and is recognised by its length, so the extensions that a cancel or replace
+// can carry must all differ in length.
 const _: () = assert!(size_of::<ChangeIdCheck>() == 24 && REJECTION_LEN == 92);
 
 fn with_own_id(own: IdCheck) -> ChangeIdCheck {
@@ -341,14 +343,15 @@ fn split(kind: u8, bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     bytes.split_at_checked(length).filter(|(body, extension)| !body.is_empty() & !extension.is_empty())
 }
 
-/// Whether `extension` is a bare id check, without the PossResend marker. `extension` must not be empty.
+/// Whether `extension` holds only the result of the gateway's ClOrdID lookup, without the PossResend marker.
+/// `extension` must not be empty.
 #[inline]
 fn is_id_check(kind: u8, extension: &[u8]) -> bool {
     extension.len() == usize::from(ID_CHECK_LENS[usize::from(kind)])
 }
 
-/// The fast path for [`Command::read`]. Decodes the most common commands, a new order or cancel with a bare
-/// id check, and returns `None` for anything else.
+/// The fast path for [`Command::read`]. Decodes the most common commands: a new order or cancel whose body is
+/// followed only by the result of the gateway's ClOrdID lookup. Returns `None` for anything else.
 #[inline(always)]
 pub(crate) fn usual_request(kind: u8, bytes: &[u8]) -> Option<Command<'_>> {
     fn body<B: TryFromBytes + KnownLayout + Immutable, E>(bytes: &[u8]) -> Option<&B> {

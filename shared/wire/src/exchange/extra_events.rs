@@ -14,8 +14,8 @@ use crate::market::FeeTier;
 use crate::operators::Debt;
 use crate::{AttachmentKind, Attachments, Event, EventData, ExtraCommand, Qty};
 
-/// An event that is encoded as an existing kind plus an attachment. The carrier's body identifies the
-/// affected session, participant or instrument.
+/// An event that is encoded as an existing kind plus an attachment. The body of that existing kind identifies
+/// the affected session, participant or instrument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ExtraEvent<'a> {

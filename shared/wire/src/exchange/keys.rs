@@ -13,8 +13,8 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 impl SessionId {
     /// The lowest API key id. Real sessions have lower ids.
     pub const FIRST_KEY: Self = Self(1 << 20);
-    /// The highest API key id. It is limited by the three bytes in which a drop copy stores the original's
-    /// session.
+    /// The highest API key id. It must fit in three bytes, because a drop copy's event header has only that
+    /// much space for the session id of the original event.
     pub const LAST_KEY: Self = Self((1 << 24) - 1);
 
     /// Whether this id refers to an API key rather than a real session.
@@ -59,8 +59,9 @@ layouts! {
     /// revokes that right.
     pub struct Trusted(pub TokenHash);
 
-    /// The hash of the token proved at logon. An event carries it only if the token changed. Sessions with
-    /// the same participant and token may act for each other.
+    /// The hash of the secret token with which a session logged on. An event carries it only if the token
+    /// differs from that of the previous logon. Sessions of the same participant that logged on with the same
+    /// token may send requests on each other's behalf.
     pub struct LogonToken(pub TokenHash);
 
     /// The session that sends an order request on behalf of the session or key in the command's body.

@@ -70,9 +70,10 @@ impl AccountName {
 const FORWARDED: &[u8] = b"~>";
 
 impl ClOrdId {
-    /// The id of a transfer that forwards money to a moved account, built from the crediting command's
-    /// sequence number and the credit's index within that command. Returns `None` only for an unrealistically
-    /// large sequence number.
+    /// When an account that has moved to another cluster is credited here, the exchange forwards the money
+    /// with a transfer of its own. This builds that transfer's id from the crediting command's sequence
+    /// number and the credit's index within that command. Returns `None` only for an unrealistically large
+    /// sequence number.
     #[must_use]
     pub fn of_forwarded(credited_by: Seq, nth: u8) -> Option<Self> {
         let mut text = [0; Self::MAX];
@@ -85,8 +86,9 @@ impl ClOrdId {
         Self::new(&text[..Self::MAX - unused]).ok()
     }
 
-    /// Whether the id has the reserved prefix `~>`, which marks money forwarded to a moved account. Reversal
-    /// and repair ids share this prefix.
+    /// Whether the id has the reserved prefix `~>`, which marks transfers that forward money to an account
+    /// that has moved to another cluster. The derived ids of reversals and cross-cluster repairs have the
+    /// same prefix.
     #[must_use]
     pub fn is_forwarded(&self) -> bool {
         IntoBytes::as_bytes(self).starts_with(FORWARDED)
@@ -130,7 +132,8 @@ impl LedgerIdCheck {
         Self { state: first.0 | USED }
     }
 
-    /// The first command with the id, if the index has one.
+    /// The sequence number of the command that first used the idempotency key, or `None` if the gateway found
+    /// no earlier use.
     #[must_use]
     pub const fn first(self) -> Option<Seq> {
         if self.state & USED == 0 { None } else { Some(Seq(self.state & !USED)) }

@@ -236,7 +236,7 @@ enum Core {
 }
 
 impl Core {
-    /// The alphabet allowed at index `at` of the core.
+    /// The alphabet allowed at index `at` of the id's main part (not counting any prefix).
     const fn alphabet(self, at: u8) -> Alphabet {
         match self {
             Self::Uuid(_) if matches!(at, 8 | 13 | 18 | 23) => Alphabet::Hyphen,
@@ -250,11 +250,11 @@ impl Core {
 #[derive(Clone, Copy)]
 struct Form {
     core: Core,
-    /// The core's fixed length, or 0 if it varies.
+    /// The length of the id's main part, without prefix or suffix; 0 if it varies.
     core_len: u8,
     /// The minimum and maximum length of the whole string.
     lens: (u8, u8),
-    /// The alphabet of the characters around the core.
+    /// The alphabet of the prefix or suffix.
     affix: Alphabet,
     /// The minimum and maximum prefix length.
     heads: (u8, u8),
@@ -281,8 +281,8 @@ const fn with_affixes(
     Form { core, core_len, lens: (core_len + heads.0, core_len + most), affix, heads, tails }
 }
 
-/// Whether a prefix of `head` Base64 characters plus `core` hexadecimal digits fits in 152 bits. The limit
-/// does not apply without a prefix.
+/// Whether an id made of a prefix of `head` Base64 characters and `core` hexadecimal digits can be packed
+/// into 152 bits. Always true for an id without a prefix.
 const fn has_room(head: u8, core: u8) -> bool {
     head == 0 || 6 * head as u32 + 4 * core as u32 <= 152
 }
@@ -297,7 +297,7 @@ const FORMS: [Form; 17] = [
     run(Alphabet::Base64, 26, 26),
     run(Alphabet::Upper, 27, 29),
     run(Alphabet::Lower, 27, 29),
-    // A KSUID of the years up to 2051 begins with a digit.
+    // KSUIDs (27 Base62 characters). Those generated up to the year 2051 begin with a decimal digit.
     with_affixes(Core::Run(Alphabet::Base62), 26, Alphabet::Digits, 1..=1, 0),
     run(Alphabet::Time, 24, 36),
     run(Alphabet::Digits, 37, 45),
@@ -431,8 +431,9 @@ impl Patterns {
 
 static PATTERNS: Patterns = Patterns::new();
 
-/// XORs all other bytes into the last one. The hash used for id lookups takes some of its bits from the last
-/// byte alone, and a UUID may end in a constant machine id. This function is its own inverse.
+/// XORs all other bytes of a packed id into its last byte, so that the last byte varies between ids. Without
+/// this, UUIDs that end in a constant machine id would hash poorly, because the hash used for id lookups
+/// takes some of its bits from the last byte alone. This function is its own inverse.
 fn mix(bytes: &mut [u8; WIDTH]) {
     let others = bytes[..WIDTH - 1].iter().fold(0, |mixed, byte| mixed ^ byte);
     bytes[WIDTH - 1] ^= others;

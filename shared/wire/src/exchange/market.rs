@@ -29,11 +29,13 @@ attachments! {
     Lot(Qty);
     /// 1 if the instrument is delisted, else 0.
     Delisted(u8);
-    /// Carries [`MarketTerms::grid`] in events.
+    /// The price step that divides all of an instrument's tick sizes and open order prices
+    /// ([`MarketTerms::grid`]). Attached to events.
     PriceGrid(Price);
     /// In a `VerificationChanged`: the participant's tier in every fee schedule.
     FeeTier(u8);
-    /// Makes the house account `fees` the counterparty of a deposit or withdrawal. The value is always 1.
+    /// Attached to a deposit or withdrawal, to book it against the exchange's own `fees` account. The value
+    /// is always 1.
     HouseFees(u8);
 }
 
@@ -86,7 +88,8 @@ impl Fees {
         { self.maker }.max(self.taker)
     }
 
-    /// The maker's effective rate against `taker`. A rebate is capped at the taker's fee, which funds it.
+    /// The maker's fee rate in a trade whose taker pays the rates in `taker`. A maker's rebate is paid out of
+    /// the taker's fee, so it is capped at that fee.
     #[inline]
     #[must_use]
     pub fn maker_against(self, taker: Self) -> i32 {
@@ -213,8 +216,9 @@ impl MarketTerms {
         }
     }
 
-    /// Applies the changes attached to a command, ignoring any base asset. A new tick table also resets
-    /// `grid`, without regard to open orders.
+    /// Applies the changes attached to a command, ignoring any base asset. A new tick table also sets `grid`
+    /// to the greatest common divisor of the new ticks, without checking that the prices of open orders are
+    /// multiples of it.
     ///
     /// # Errors
     /// Fails if the attached tick table, fee schedule or lot size is invalid.
@@ -262,7 +266,7 @@ impl MarketTerms {
     /// Replaces the fee schedule.
     ///
     /// # Errors
-    /// It is invalid.
+    /// Fails if the number of tiers or a rate is out of range.
     pub fn set_fees(&mut self, tiers: &[Fees]) -> Result<(), MarketError> {
         let is_tier = |&Fees { maker, taker }: &Fees| {
             (-WHOLE_VALUE..=WHOLE_VALUE).contains(&maker) && (0..=WHOLE_VALUE).contains(&taker)

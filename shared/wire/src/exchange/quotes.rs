@@ -12,11 +12,12 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, TryFromBytes, Unali
 
 /// The maximum number of entries in a mass quote.
 pub const MAX_QUOTES: usize = 80;
-/// The maximum size of a mass quote's echoed attachments. It leaves space for the attachments added to each
-/// quote.
+/// The maximum size in bytes of the attachments that are echoed from a mass quote into its events. It is
+/// below the general limit, to leave space for the attachments that the engine adds to each quote.
 const MAX_RETURNED_LEN: usize = 2_048;
-/// The base for quotes' order ids. Ordinary orders use their command's sequence number, which never gets this
-/// high. JSON numbers are exact up to twice this value.
+/// The order ids of quotes start at this value. They cannot collide with the id of an ordinary order, which
+/// is its command's sequence number and never gets this high. They also stay below 2^53, up to which JSON
+/// numbers are exact.
 const FIRST_QUOTE: u64 = 1 << 52;
 /// The client order ids that the engine gives to quotes begin with this.
 const ID_PREFIX: &[u8] = b"~q";
@@ -128,7 +129,7 @@ pub enum PullReason {
 pub struct PullCause {
     /// The reason.
     pub reason: PullReason,
-    /// The group that has reached its limit; 0 for none.
+    /// The group of instruments whose market-maker protection limit was reached; 0 for none.
     pub group: u16,
     /// The instrument of the last fill, or of the halt.
     pub instrument: InstrumentId,
@@ -155,7 +156,7 @@ pub struct Protection {
     pub window_ms: u32,
 }
 
-/// One side of an entry.
+/// The bid or the offer of a quote entry.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -273,7 +274,8 @@ pub enum QuoteStatus {
     CancelledAll = 3,
     /// The whole request was rejected; `QuoteAnswer::reason` says why.
     Rejected = 4,
-    /// Nothing was done: the participant's quotes were pulled, and the request does not reset the protection.
+    /// The request was not executed, because market-maker protection has cancelled the participant's quotes
+    /// and the request did not ask to reset that protection.
     Suspended = 5,
     /// Unsolicited: market-maker protection or a halt cancelled the participant's quotes.
     Pulled = 6,

@@ -115,7 +115,8 @@ impl AccountName {
     }
 }
 
-/// An id resolved from its 20-byte key to a string.
+/// The string form of an id. Message bodies store only a 20-byte key, which is either an encoding or a hash
+/// of the string.
 #[derive(Clone, Copy, Debug)]
 pub enum IdString<'a> {
     /// The full string, found in the message's attachments.
@@ -168,7 +169,8 @@ impl<'a> Attachments<'a> {
         })
     }
 
-    /// The attached string with this key.
+    /// Returns the attached full id or account name whose hash is `key`. Returns `None` if `key` is not a
+    /// hash or the string is not attached.
     #[inline]
     #[must_use]
     pub fn attached_string(self, key: ClOrdId) -> Option<&'a str> {
@@ -184,8 +186,9 @@ impl<'a> Attachments<'a> {
 }
 
 impl AttachmentBuffer {
-    /// Attaches an id's full string. Does nothing if the string fits in its key, is already attached or is
-    /// invalid. Returns `false` only if it would exceed the size limit for echoed attachments.
+    /// Attaches the full string of an id that is too long for the 20-byte field in the message body. Does
+    /// nothing if the string fits in that field, is already attached or is invalid. Returns `false` only if
+    /// adding it would exceed the size limit for attachments that are echoed in events.
     #[inline]
     pub fn add_string(&mut self, string: &[u8]) -> bool {
         !is_attached(string) || check(string).ok().is_none_or(|string| self.append_string(string))

@@ -98,9 +98,9 @@ choice!(
 choice!(
     /// How an incoming order is allocated to the orders of a price level.
     Algorithm {
-        /// To the oldest order first.
+        /// Allocates to the oldest order first.
         PriceTime = 1,
-        /// A share to the lead market maker, the rest to the oldest order first.
+        /// Allocates a fixed share to the lead market maker, and the rest to the oldest order first.
         LeadMarketMaker = 2,
         /// Allocates in proportion to order size. The rounding remainder is allocated oldest first.
         ProRata = 3,
@@ -120,7 +120,7 @@ choice!(
 choice!(
     /// Which kinds of disconnect cancel the session's orders (FIX 35002).
     CancelWhen {
-        /// FIX 35002=0: none; the orders stay.
+        /// FIX 35002=0: the orders are never cancelled on a disconnect.
         Never = 0,
         /// FIX 35002=1: the connection is lost for any reason, or the gateway closes it or becomes
         /// unreachable.
@@ -131,8 +131,8 @@ choice!(
         Gone = 3,
     }
 );
-/// The most sessions that receive drop copies of the same session, account or participant. This bounds the
-/// number of events that one report causes.
+/// The maximum number of sessions that may receive drop copies of the same session, account or participant.
+/// This bounds the number of events that one report causes.
 pub const MOST_DROP_COPIES: usize = 16;
 
 choice!(
@@ -353,9 +353,9 @@ pub struct Bands {
 }
 
 impl Bands {
-    /// The worst price at which a market order may trade: the limit that bands and collar allow, rounded to a
-    /// tick, down for a buy and up for a sell. `base` is the price that the collar is measured from: the
-    /// reference price, or the stop price of a stop order; 0 for none. The field `reference` is not used.
+    /// The worst price at which a market order may trade. It is the tighter of the price band and the collar,
+    /// rounded to a tick (down for a buy, up for a sell). The collar is measured from `base`, not from
+    /// `self.reference`. Pass the reference price, the stop price for a stop order, or 0 to apply no collar.
     #[must_use]
     pub fn protection(&self, tick: Price, side: Side, base: Price) -> Price {
         let (low, high, collar, tick) = (self.low.0, self.high.0, self.collar.0, tick.0);

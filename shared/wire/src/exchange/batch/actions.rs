@@ -141,10 +141,12 @@ bodies! {
         account: AccountName,
         /// The currency.
         currency: CurrencyId,
-        /// Debits may not take the available balance below this, except those that a cross-cluster repair
-        /// rebooks. A negative value is a credit limit; [`NO_LOWEST`] selects the default.
+        /// Debits may not take the available balance below this. The limit does not apply when a
+        /// cross-cluster repair books a lost transfer again. A negative value is a credit limit;
+        /// [`NO_LOWEST`] selects the default.
         lowest: Money,
-        /// No transfer takes the whole balance above this. [`NO_HIGHEST`] for no limit.
+        /// Transfers may not take the total balance (available plus reserved) above this. [`NO_HIGHEST`] for
+        /// no limit.
         highest: Money,
     }
 
@@ -156,15 +158,15 @@ bodies! {
         account: AccountName,
     }
 
-    /// Compare-and-swaps the [`LinkState`], which records the position in another cluster's log that this
-    /// cluster depends on.
+    /// Updates this cluster's [`LinkState`] for another cluster, by compare-and-swap. That state records the
+    /// latest event of the other cluster on which this cluster's ledger depends.
     0x3A Link {
         /// The request's id, which is its idempotency key.
         id: ClOrdId,
         /// The transit account of the other cluster, which the sender owns.
         via: AccountName,
-        /// The expected current state. On a mismatch, nothing changes. When starting a repair, only the
-        /// `repair` field is compared.
+        /// The expected current state. On a mismatch, nothing changes. If the operation starts a
+        /// cross-cluster repair, only the `repair` field has to match.
         expected: LinkState,
         /// The new state.
         next: LinkState,
@@ -267,8 +269,8 @@ impl<'a> Action<'a> {
         }
     }
 
-    /// Returns the operation attached to an event. It is present on an `AccountStatusChanged` that no
-    /// operator caused, and on an `UnknownHold` rejection.
+    /// Returns the ledger operation that caused an event, if it is attached. Only two events have it: an
+    /// `AccountStatusChanged` that a client (not an operator) caused, and an `UnknownHold` rejection.
     #[must_use]
     pub fn of_event(attachments: crate::Attachments<'a>) -> Option<Self> {
         let (kind, body) = attachments.get(crate::AttachmentKind::Change)?.split_first()?;

@@ -7,7 +7,8 @@ use crate::strings::DIGITS;
 use crate::{AccountName, ClOrdId, CurrencyId, Money, ParticipantId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// What triggered a cross-cluster transfer: a direct request, or money reaching an account that has moved.
+/// What triggered a cross-cluster transfer: either a direct request, or money that reached an account that
+/// has moved to another cluster and must be forwarded there.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned,
 )]
@@ -22,7 +23,7 @@ pub enum ForwardStep {
     Post = 3,
     /// A hold on the moved account released its funds.
     Release = 4,
-    /// An operator's deposit.
+    /// An operator deposited money into the moved account.
     Deposit = 5,
     /// The account held the money when it was moved.
     Move = 6,
@@ -34,8 +35,9 @@ pub enum ForwardStep {
 pub struct Origin {
     /// The participant that pays; 0 for an operator.
     pub participant: ParticipantId,
-    /// The payer's id for the transfer, hold or deposit. For an account move, the count of the account's
-    /// moves in this currency, as digits.
+    /// The payer's id for the transfer, hold or deposit. If the money is sent because the account itself
+    /// moves to another cluster, this is instead a counter of the account's moves in this currency, written
+    /// as digits.
     pub request: ClOrdId,
     /// How the request triggered the cross-cluster transfer.
     pub step: ForwardStep,
@@ -43,9 +45,10 @@ pub struct Origin {
     pub amount: Money,
 }
 
-/// Builds an id from `~>`, `letter` and 102 bits of a hash of `parts`. The hash is cryptographic so that
-/// clients cannot craft collisions. Ids generated under rules version 5 cannot collide either: they have a
-/// lowercase hexadecimal digit in place of `letter`.
+/// Builds an id from the reserved prefix `~>`, `letter` and 102 bits of a hash of `parts`. The hash is
+/// cryptographic so that clients cannot craft collisions. The result also cannot collide with the `~>` ids
+/// generated under rules version 5, which have a lowercase hexadecimal digit where these have an uppercase
+/// `letter`.
 fn derive(letter: u8, parts: &[&[u8]]) -> ClOrdId {
     let mut hasher = blake3::Hasher::new();
     for part in parts {
@@ -88,8 +91,8 @@ impl ClOrdId {
         derive(b'R', &[IntoBytes::as_bytes(&original)])
     }
 
-    /// Derives the id for a cross-cluster repair's booking from an arbitrary `name`. Clients cannot use such
-    /// ids.
+    /// Derives, from an arbitrary `name`, the idempotency key of a transfer that is made to repair a mismatch
+    /// between two clusters' ledgers. Clients cannot use such ids.
     #[must_use]
     pub fn of_repair(name: &[u8]) -> Self {
         derive(b'X', &[name])

@@ -18,10 +18,11 @@ macro_rules! layouts {
 }
 
 layouts! {
-    /// Identifies a cluster's history during one epoch. A restored cluster always continues under a new id.
+    /// Identifies a cluster's log during one epoch, so that another cluster can notice when that log has been
+    /// replaced. A cluster that is restored from a backup always continues under a new id.
     ///
-    /// The id is the chain hash of the `EpochStart`, or of the `RulesVersion` that activated rules version 6
-    /// if that came later.
+    /// The id is the chain hash of the epoch's `EpochStart` frame. If rules version 6 was activated during
+    /// the epoch, it is the chain hash of that `RulesVersion` frame instead.
     HistoryId {
         /// The chain hash; 0 for none.
         chain: u64,
@@ -30,7 +31,7 @@ layouts! {
     /// The position in another cluster's log that this cluster's ledger depends on. Used to detect that the
     /// other cluster has lost history.
     LinkState {
-        /// The other cluster's history; 0 while the two are not linked.
+        /// The id of the other cluster's log; 0 while the two clusters are not linked.
         history: HistoryId,
         /// The other cluster's latest event that this cluster depends on.
         event: Outbound,
@@ -42,21 +43,23 @@ layouts! {
 
     /// Declares that an operation depends on an event in another cluster. Echoed in the operation's events.
     ///
-    /// The history id and repair number must match the stored [`LinkState`], except that during a repair the
-    /// history id must be this cluster's own. Otherwise the operation is rejected without consuming its
-    /// idempotency key.
+    /// The `repair` number in `relies_on` must equal the one in the [`LinkState`] that this cluster stores.
+    /// So must the `history` id, except during a cross-cluster repair, when it must be this cluster's own
+    /// history id. On a mismatch, the operation is rejected without consuming its idempotency key.
     Partner {
         /// The other cluster's transit account, which the sender must own.
         via: AccountName,
-        /// The required position in the other cluster's log, and the repair number under which the operation
-        /// is sent.
+        /// The position in the other cluster's log that the operation depends on, and the sender's fencing
+        /// token for cross-cluster repairs.
         relies_on: LinkState,
         /// 1 if the money is being forwarded to a moved account, otherwise 0.
         is_forwarded: u8,
     }
 
-    /// Lets a cross-cluster repair rebook a lost request on behalf of its participant, bypassing status and
-    /// funds checks. Requires a [`Partner`] with the current repair number. Echoed in the operation's events.
+    /// Used when this cluster has lost a request whose effect another cluster has already booked. It lets the
+    /// repair book the request again on behalf of the original participant, bypassing the checks of account
+    /// status and funds. The operation must also have a [`Partner`] attachment with the current repair's
+    /// fencing token. Echoed in the operation's events.
     Rebook {
         /// The participant whose idempotency key the operation consumes.
         participant: ParticipantId,
@@ -90,7 +93,8 @@ layouts! {
         number: u8,
         /// A bit set of [`Step::USES_ID`] and [`Step::OWN_CREDIT`].
         flags: u8,
-        /// The distance, in events, back to the first event of this chain of linked operations.
+        /// This event's number minus the number of the first event produced by the same chain of atomically
+        /// linked operations.
         back: u16,
     }
 
@@ -133,9 +137,10 @@ layouts! {
     /// Marks the operations of a `LedgerBatch` that must not overtake their predecessor. Since rules
     /// version 7.
     ///
-    /// If the predecessor got a retryable rejection, so does the marked operation, unless it begins a new
-    /// request. The first operation's predecessor is the last operation of the session's batch with
-    /// `token - 1`.
+    /// If the previous operation got a retryable rejection, the marked operation is rejected too, so that the
+    /// client can retry both in order. This does not apply to an operation that begins a new client request.
+    /// For the first operation of a batch, the previous operation is the last one of the same session's
+    /// previous batch, whose `token` is one lower.
     InOrder {
         /// One bit per operation; bit 0 is the first.
         places: u128,
@@ -187,14 +192,15 @@ impl Step {
         self.flags & flag != 0
     }
 
-    /// The number of the linked chain's first event, which serves as the position of the whole chain. `event`
-    /// is the event that carries this attachment.
+    /// Returns the number of the first event produced by this operation's chain of atomically linked
+    /// operations. That number identifies the whole chain in the event stream. `event` is the number of the
+    /// event that carries this attachment.
     #[must_use]
     pub const fn position(self, event: Outbound) -> Outbound {
         Outbound(event.0.saturating_sub(self.back as u64))
     }
 
-    /// Encodes the step for use as an event's only attachment.
+    /// Prefixes this value with an attachment header, for use as an event's only attachment.
     #[inline]
     #[must_use]
     pub const fn encoded(self) -> EncodedStep {
@@ -208,7 +214,7 @@ impl Step {
 pub struct EncodedStep(u8, u16, Step);
 
 impl EncodedStep {
-    /// Views the step as an attachment list with one entry.
+    /// Views the bytes as an attachment list whose only entry is the `Step`.
     #[inline]
     #[must_use]
     pub fn attachments(&self) -> Attachments<'_> {
@@ -245,8 +251,8 @@ impl LedgerRights {
 pub enum RefusalDetail {
     /// Another operation in the linked chain failed. Sent with that operation's reason.
     LinkedFailed = 1,
-    /// The linked chain is unterminated, repeats an id, or contains an operation that cannot be linked. Sent
-    /// with `OutOfRange`.
+    /// A chain of atomically linked operations is invalid: its last operation is flagged as linked to a next
+    /// one, it repeats an id, or it contains an operation that cannot be linked. Sent with `OutOfRange`.
     InvalidChain = 2,
     /// The balance would exceed its upper bound. Sent with `OutOfRange`.
     UpperBound = 3,
@@ -264,8 +270,8 @@ pub enum RefusalDetail {
     /// The API key is unknown, revoked or expired, lacks the scope, or may not be used by this session. Sent
     /// with `NotPermitted`.
     KeyNotPermitted = 9,
-    /// The key's participant exceeded its quota, or the operation is [`InOrder`] and its predecessor got a
-    /// retryable rejection. Sent with `BookFull`. A retry may succeed.
+    /// Either the participant that owns the API key exceeded its quota, or the operation is [`InOrder`] and
+    /// its predecessor got a retryable rejection. Sent with `BookFull`. A retry may succeed.
     OverQuota = 10,
 }
 

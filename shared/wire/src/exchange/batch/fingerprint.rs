@@ -12,8 +12,8 @@ use crate::{AttachmentKind, SessionId};
 use twox_hash::XxHash3_64;
 use zerocopy::IntoBytes;
 
-/// The attachments that a request's fingerprint covers. The others only describe how the request is
-/// delivered.
+/// The attachments that are included in a request's fingerprint, the hash by which the engine recognises a
+/// retry. Other attachments only describe how the request is delivered, and may differ in a retry.
 pub const REQUEST_ATTACHMENTS: [AttachmentKind; 4] =
     [AttachmentKind::Legs, AttachmentKind::Metadata, AttachmentKind::ValueDate, AttachmentKind::Reverses];
 

@@ -105,7 +105,8 @@ pub struct Operation<'a> {
 }
 
 impl<'a> Operation<'a> {
-    /// An operation that is not linked, and whose id was not looked up.
+    /// Creates an operation that is not linked to the next one, and has no result from the gateway's
+    /// duplicate check yet.
     #[must_use]
     pub const fn new(action: Action<'a>, attachments: Attachments<'a>) -> Self {
         Self {
@@ -124,8 +125,8 @@ impl<'a> Operation<'a> {
         self.action.id()
     }
 
-    /// The participant on whose behalf a cross-cluster repair rebooks this operation; `None` for the sender's
-    /// own operation.
+    /// If a cross-cluster repair sends this operation to book a lost request again, returns the participant
+    /// that made the original request. Returns `None` for the sender's own operation.
     #[inline]
     #[must_use]
     pub fn booked_for(&self) -> Option<ParticipantId> {
@@ -139,9 +140,10 @@ impl<'a> Operation<'a> {
         self.attachments.value()
     }
 
-    /// The attached full strings for the operation's id and, where applicable, the new account's name, the
-    /// remote account's name or the reversed id. Any other hashed key refers to something whose string is
-    /// already known.
+    /// Iterates over the full strings of the long ids and names that this operation introduces (its body
+    /// holds only their hashes). These are the operation's own id and, depending on its kind, the name of the
+    /// new account, the name of the account in the other cluster, or the id of the reversed transfer. Other
+    /// ids and names in the operation refer to existing objects, whose strings are already known.
     pub fn strings(&self) -> impl Iterator<Item = &'a str> + use<'a> {
         let (id, attached) = (self.id(), self.attachments);
         let other = match self.action {
@@ -227,8 +229,8 @@ impl<'a> Operation<'a> {
         Ok((operation, rest))
     }
 
-    /// Validates the attachments. One that the engine would ignore is an error, because the sender expects it
-    /// to take effect.
+    /// Validates the attachments. An attachment that the engine would ignore on this kind of operation is an
+    /// error, because the sender expects it to take effect.
     fn check_attachments(&self) -> Result<(), &'static str> {
         use ActionKind as Of;
         use AttachmentKind as Kind;

@@ -31,7 +31,7 @@ pub trait Names {
 }
 
 /// Describes the operator action that an event reports, or returns `None` if it reports none. The second
-/// value identifies the operator, and is empty if the event's body does not.
+/// value holds the operator's name and reason, and is empty if the event's body has no such field.
 #[must_use]
 pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, OperatorAction)> {
     let (say, unnamed) = (Phrases { names, attached: event.attachments() }, OperatorAction::default());
@@ -96,7 +96,8 @@ pub fn describe_event(event: &Event<'_>, names: &dyn Names) -> Option<(String, O
         EventData::SessionReset(body) if !body.act.by.is_empty() => {
             (format!("reset the numbers of {}", say.session(body.session)), body.act)
         }
-        // A command without events of its own is echoed in a `LimitRaised` that changes nothing.
+        // When an operator's command produces no event of its own, the engine emits a no-op `LimitRaised`
+        // with a copy of the command attached (`Echo`). Describe that command instead of the limit.
         EventData::LimitRaised(body) if say.attached.get(AttachmentKind::Echo).is_some() => {
             let Echo { command, attached } = Echo::of(say.attached)?;
             (describe_command(&command, attached, names)?, body.act)

@@ -33,7 +33,8 @@ pub struct ExchangeAgenda {
     calendar_steps: CalendarSteps,
     /// Configuration entries that the log does not define yet. Each entry's commands are sequenced together.
     additions: VecDeque<Vec<FoundingCommand>>,
-    /// CompIDs that the log does not have yet.
+    /// Pending commands that record the configured sessions' CompIDs in the log, for those that it does not
+    /// have yet.
     names: VecDeque<NameSession>,
 }
 
@@ -156,7 +157,8 @@ impl ExchangeAgenda {
     }
 
     /// Warns where the configuration disagrees with the log, and queues its new entries. For a new exchange
-    /// (`is_new`), only session names are queued, because `begin` issues all entries anyway.
+    /// (`is_new`), only the sessions' CompIDs are queued, because `begin` issues the commands for all
+    /// configuration entries anyway.
     fn compare(&mut self, present: &Defined, is_new: bool) {
         let configuration = &self.configuration;
         let found = configuration.compare(&present.definitions);
@@ -220,7 +222,8 @@ impl ExchangeAgenda {
                 );
             }
         }
-        // The previous leader may have failed partway through an entry's commands. Finish that entry first.
+        // One configuration entry can take several commands, and the previous leader may have failed after
+        // sequencing only some of them. Queue the missing ones first.
         for group in groups(&configuration.founding()) {
             let rest = present.missing_commands(&group);
             if !rest.is_empty() {

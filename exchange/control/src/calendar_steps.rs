@@ -1,4 +1,4 @@
-//! Tracks the trading calendar steps that the leader still has to sequence.
+//! Tracks the trading calendar's steps (phase changes and ends of day) that the leader still has to sequence.
 //!
 //! A step's frame carries the scheduled time as its timestamp, and no frame with that time or a later one may
 //! precede it. The log's last timestamp therefore shows which steps are done. A new leader can tell which
@@ -8,7 +8,7 @@ use calendar::{ScheduledStep, TradingCalendar};
 use std::collections::VecDeque;
 use wire::Nanos;
 
-/// The calendar steps that have not been sequenced yet.
+/// The scheduled phase changes and ends of day that have not been sequenced yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CalendarSteps {
     calendar: Option<TradingCalendar>,
@@ -16,7 +16,7 @@ pub(crate) struct CalendarSteps {
     done: Nanos,
     /// The steps that are due.
     due: VecDeque<ScheduledStep>,
-    /// The time of the first step that was not due at the last refresh.
+    /// The time of the next calendar step that is not yet in `due`; `u64::MAX` if there is none.
     next: Nanos,
 }
 

@@ -6,13 +6,14 @@ use node::configuration::Definitions;
 use wire::frame::{FRAME_HEADER_LEN, Origin};
 use wire::{AttachmentBuffer, Command, Event, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq, prelude};
 
-/// The definitions in the log up to some position. They depend only on the frames up to there, or on a
-/// snapshot and the frames after it.
+/// The reference data (instruments, accounts and so on) that the log has defined up to some position. It is
+/// built only from the log's frames, or from a snapshot and the frames after it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Defined {
     pub(crate) definitions: Definitions,
-    /// The administrative commands that sequencers issued at the very end of the log. They reveal whether a
-    /// leader failed partway through the commands of one configuration entry.
+    /// The unbroken series of administrative commands at the end of the log that sequencers issued
+    /// themselves. They reveal whether a leader failed partway through the commands of one configuration
+    /// entry.
     last: Vec<Logged>,
 }
 

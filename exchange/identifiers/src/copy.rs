@@ -1,8 +1,8 @@
 //! Copies the index of a running gateway, to seed a gateway that has none.
 //!
-//! Runs are immutable, and are deleted only after the state file stops listing them. If the state file is
-//! unchanged after all its runs have been opened, those runs therefore form a consistent index, even though
-//! the gateway keeps writing.
+//! The index consists of immutable sorted files (*runs*) and a state file that lists them. A run is deleted
+//! only after the state file stops listing it. So if the state file is unchanged after all its runs have been
+//! opened, those runs form a consistent index, even though the gateway keeps writing.
 
 use crate::index::{NEW_STATE, STATE, file_name};
 use crate::run::Run;
@@ -17,8 +17,8 @@ use std::path::{Path, PathBuf};
 const CHUNK: usize = 1 << 20;
 /// The destination file is synced after this many bytes.
 const BYTES_PER_SYNC: u64 = 64 << 20;
-/// How many times to retry if the state file changes while its runs are being opened. A gateway rewrites it
-/// at most every few seconds.
+/// How many times to retry if the index's state file changes while the data files that it lists are being
+/// opened. A gateway rewrites it at most every few seconds.
 const ATTEMPTS: usize = 100;
 
 /// A summary of a completed copy.
@@ -26,9 +26,9 @@ const ATTEMPTS: usize = 100;
 pub struct CopiedIndex {
     /// The number of ids copied.
     pub ids: u64,
-    /// The number of run files copied.
+    /// The number of data files (sorted runs of ids) copied.
     pub files: usize,
-    /// The total size of the run files.
+    /// The total size of the copied data files.
     pub bytes: u64,
     /// The last event that the copy covers. A gateway that opens the copy resumes after it.
     pub applied: AppliedEvents,

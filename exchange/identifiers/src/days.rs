@@ -23,7 +23,8 @@ impl OpenOrders {
     }
 }
 
-/// The expiry class shared by all ids in a table or run.
+/// Determines when the ids in an in-memory table or a sorted file (run) expire. All ids in one table or file
+/// have the same age.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Age {
     /// Client order ids from the current trading day. All are live.
@@ -48,7 +49,7 @@ impl Age {
     }
 }
 
-/// A table or run, tagged with the age of its ids.
+/// An in-memory table or a sorted file of ids, tagged with the `Age` that determines when those ids expire.
 pub(crate) struct Aged<T> {
     pub(crate) ids: Arc<T>,
     pub(crate) age: Age,

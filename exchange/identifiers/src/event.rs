@@ -14,7 +14,8 @@ use wire::{ClOrdId, Event, EventData, FrameError, OrderId, ParticipantId, Qty, S
 pub struct IdEvent {
     /// The event's number and the position of its originating command.
     pub position: AppliedEvents,
-    /// Whether more transfers of the same compact event follow. They all share one position.
+    /// Whether more entries with the same `position` follow. A compact event packs several transfers
+    /// together, and yields one entry for each.
     pub is_continued: bool,
     pub(crate) session: SessionId,
     pub(crate) effect: Effect,
@@ -38,7 +39,8 @@ pub(crate) enum Effect {
 }
 
 impl IdEvent {
-    /// Calls `take` with the event's effect on the index. A compact event yields one call per transfer.
+    /// Calls `take` with the event's effect on the index. A compact event, which packs several transfers
+    /// together, yields one call per transfer.
     ///
     /// # Errors
     /// The event cannot be decoded.

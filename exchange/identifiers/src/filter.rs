@@ -30,8 +30,8 @@ const BLOCKS_OF_HUGE_PAGE: usize = (2 << 20) / size_of::<FilterBlock>();
 
 const BLOCK_BITS: u64 = 8 * size_of::<FilterBlock>() as u64;
 
-/// The Bloom filter of one run. It has its own memory mapping, so that dropping it returns the memory to the
-/// OS. Filters of many different sizes would fragment the heap.
+/// The Bloom filter of one sorted file of ids (a run). It has its own memory mapping, so that dropping it
+/// returns the memory to the OS. Filters of many different sizes would fragment the heap.
 pub(crate) struct Filter(ReservedVec<FilterBlock>);
 
 fn blocks_for(ids: u64, age: Age) -> u64 {
@@ -45,8 +45,9 @@ fn blocks_for(ids: u64, age: Age) -> u64 {
 
 /// The byte budget for a new filter, given the total `limit` and the bytes `taken` by existing filters.
 ///
-/// Each filter gets up to a quarter of what is left, so some always remains for the next. Small runs are
-/// created last, and end up with more bits per id than large ones.
+/// Each filter gets up to a quarter of the remaining memory, so some always remains for the next. Although
+/// small files of ids are created last, when the least memory is left, their filters still get more bits per
+/// id than those of large files.
 pub(crate) fn allowance(limit: usize, taken: usize) -> usize {
     // Reserve this much for a merge, whose new filter coexists with the ones that it replaces.
     let most = limit / 8;
@@ -107,8 +108,8 @@ impl Filter {
         self.0.as_mut_bytes()
     }
 
-    /// Picks the block from the hash's high word. Runs are sorted by that word, so a merge fills the filter
-    /// sequentially.
+    /// Picks the filter block from the hash's high 64 bits. The files of ids are sorted by those bits, so a
+    /// merge fills the filter sequentially.
     fn block_of(&self, hash: IdHash) -> usize {
         ((u128::from(hash.high) * self.0.len() as u128) >> 64) as usize
     }

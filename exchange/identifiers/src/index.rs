@@ -56,10 +56,11 @@ pub enum IdIndexError {
 
 /// A merge in progress.
 struct RunningMerge<F> {
-    /// The number of the new run.
+    /// The file number of the sorted run that the merge writes.
     number: u32,
     merge: Merge<F>,
-    /// The age of the new run, unless a trading day ends meanwhile.
+    /// The expiry class of the ids in the merged file. It is adjusted at the end if a trading day ended
+    /// during the merge.
     age: Age,
     /// The value of `IdIndex::days` when the merge began, to detect a trading day ending during the merge.
     days: u64,
@@ -74,9 +75,9 @@ pub struct IndexSize {
     pub ledger_ids: u64,
     /// Ids that are not on the disk yet.
     pub unwritten: u64,
-    /// The number of run files.
+    /// The number of data files (sorted runs of ids).
     pub files: u64,
-    /// The total size of the run files.
+    /// The total size of the data files.
     pub disk_bytes: u64,
     /// The memory used by Bloom filters, block indexes and tables that are waiting to be flushed.
     pub memory_bytes: u64,
@@ -107,7 +108,8 @@ pub(crate) struct IdIndex<S: IdStorage> {
     /// How many trading days have ended since the index was opened.
     days: u64,
     next_run: u32,
-    /// Runs that are no longer needed, but cannot be deleted while the state file may still list them.
+    /// The numbers of data files that are not needed any more, but cannot be deleted while the state file on
+    /// disk may still list them.
     obsolete: Vec<u32>,
 }
 
@@ -215,7 +217,7 @@ impl<S: IdStorage> IdIndex<S> {
         }
     }
 
-    /// The command up to which the index is complete.
+    /// The index holds the ids of all commands up to this sequence number.
     pub(crate) fn complete_to(&self) -> Seq {
         self.recent.complete_to()
     }
@@ -289,8 +291,8 @@ impl<S: IdStorage> IdIndex<S> {
         self.publish();
     }
 
-    /// Creates the writer for a run of up to `ids` ids. It will replace the runs in `merged`, so their
-    /// filters do not count against its filter budget.
+    /// Creates the writer for a new sorted file (run) of up to `ids` ids. The new run will replace those in
+    /// `merged`, so their Bloom filters do not count against the memory budget for its own filter.
     fn new_run(
         &mut self,
         ids: u64,
@@ -424,8 +426,9 @@ impl<S: IdStorage> IdIndex<S> {
         }
     }
 
-    /// Picks the next runs to merge, and the age of the result. Runs that may hold expired ids come first.
-    /// Otherwise it picks the smallest size class with enough runs, trying order ids before ledger ids.
+    /// Picks the next sorted files (runs) to merge, and the expiry class of the result. Runs that may hold
+    /// expired ids come first. Otherwise it picks the smallest size class with enough runs, trying order ids
+    /// before ledger ids.
     fn runs_to_merge(&self) -> Option<(Runs<S::File>, Age)> {
         if self.runs.iter().any(|run| run.age == Age::Former) {
             let former = self.runs.iter().filter(|run| matches!(run.age, Age::Former | Age::Reduced));

@@ -55,7 +55,8 @@ impl UsedRequest {
     /// Returns the ledger request that this event reports, if the request consumed its id.
     pub(crate) fn of(event: &Event<'_>, data: &EventData<'_>) -> Option<Self> {
         let attached = event.attachments();
-        // Events carry a `Step` only since rules version 6.
+        // The `Step` attachment holds the request's fingerprint and says whether its id was consumed. Events
+        // carry it only since rules version 6.
         let step = attached.value::<Step>();
         let (id, answer) = match data {
             EventData::AccountOpened(body) => (body.request, executed(ActionKind::Open, Money(0))),
@@ -80,8 +81,8 @@ impl UsedRequest {
         let answer =
             step.map(|step| StoredAnswer::new(FirstAnswer { fingerprint: step.fingerprint, ..answer }));
         let booked_for = attached.value::<Rebook>().unwrap_or_default().participant;
-        // Some events carry no id. A hold expires without any request, and a request that resolves a
-        // cross-cluster transfer is reported in a separate event.
+        // Skip events without a request id. `HoldResolved` has none if the hold expired, or if it was a
+        // cross-cluster transfer, whose resolving request is reported by `SentResolved` instead.
         (!id.is_empty()).then_some(Self { id, booked_for, answer: answer.unwrap_or_default() })
     }
 
@@ -94,8 +95,9 @@ impl UsedRequest {
     }
 }
 
-/// Whether a rejection consumed the request's id, for events without a `Step`. Rejections of duplicates do
-/// not, nor do the listed reasons, which are not about the operation itself.
+/// Whether a rejection consumed the request's id. This is needed for events from before rules version 6,
+/// which have no `Step` attachment to say so. The id is not consumed if the request was a duplicate, or was
+/// rejected for one of the reasons below, which do not concern the operation itself.
 fn is_final(rejected: &TransferRejected) -> bool {
     let TransferRejected { first, reason, .. } = *rejected;
     first == Seq(0)

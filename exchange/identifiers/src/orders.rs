@@ -100,7 +100,7 @@ impl<S: IdStorage> OrderIds<S> {
         self.applied
     }
 
-    /// The command up to which the index is complete.
+    /// The index holds the ids of all commands up to this sequence number.
     #[must_use]
     pub fn complete_to(&self) -> Seq {
         self.index.complete_to()

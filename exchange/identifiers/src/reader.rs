@@ -1,8 +1,8 @@
 //! The read side of the index, used on the gateway's request path while another thread writes.
 //!
-//! A lookup searches the in-memory tables, then each run whose Bloom filter matches. It works on a published
-//! snapshot and reads only from the page cache, so that neither the writer nor the disk can stall the
-//! gateway.
+//! A lookup searches the in-memory tables, then each sorted file (run) whose Bloom filter matches. It works
+//! on a published snapshot and reads only from the page cache, so that neither the writer nor the disk can
+//! stall the gateway.
 
 use crate::days::{Age, Aged, OpenOrders};
 use crate::hash::{IdHash, IdHasher, UsedId};
@@ -40,7 +40,8 @@ pub(crate) struct Snapshot<F> {
 }
 
 impl<F> Snapshot<F> {
-    /// The runs that can hold this hash. Order ids and ledger ids are in separate runs.
+    /// The sorted files (runs) that can hold this hash. Order ids and ledger ids are stored in separate
+    /// files.
     fn runs_for(&self, hash: IdHash) -> impl Iterator<Item = &Aged<Run<F>>> + Clone {
         self.runs.iter().filter(move |run| (run.age == Age::Lasting) == hash.is_of_ledger())
     }
@@ -74,8 +75,8 @@ impl<F> Default for PublishedIds<F> {
 }
 
 impl<F> PublishedIds<F> {
-    /// Replaces the snapshot and returns the previous one. The caller keeps that until it holds the only
-    /// reference, so that no reader has to free large tables.
+    /// Publishes a new snapshot and returns the previous one. The caller must keep the previous one until all
+    /// readers have dropped it, so that its large tables are never freed on a reader's thread.
     pub(crate) fn publish(&self, snapshot: Option<Arc<Snapshot<F>>>) -> Option<Arc<Snapshot<F>>> {
         let mut published = self.0.snapshot.lock().unwrap_or_else(PoisonError::into_inner);
         let before = std::mem::replace(&mut *published, snapshot);

@@ -32,7 +32,8 @@ pub(crate) const BLOCKS_PER_READ: usize = 16;
 const BYTES_PER_SYNC: usize = 16 << 20;
 const MAGIC: [u8; 8] = *b"LSIDRUN\n";
 
-/// The entry format of a run, stored as the file's version number.
+/// The format of the entries in a sorted file of ids, stored as the file's version number. Entries for ledger
+/// ids also hold the request's original response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Layout {
     Plain = 1,
@@ -110,7 +111,7 @@ fn damaged(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
-/// An open run.
+/// An open, immutable file of ids sorted by hash. Its block index and Bloom filter are held in memory.
 pub(crate) struct Run<F> {
     number: u32,
     layout: Layout,
@@ -233,7 +234,7 @@ fn digest(places: &[u64], filter: &Filter) -> u64 {
     digest.finish()
 }
 
-/// Writes a run.
+/// Writes a new file of ids sorted by hash (a run).
 pub(crate) struct RunWriter<F> {
     number: u32,
     age: Age,

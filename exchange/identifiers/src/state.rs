@@ -49,7 +49,8 @@ struct Header {
 /// The offset of the first byte that the checksum covers.
 const CHECKED_FROM: usize = 16;
 
-/// A run that belongs to the index.
+/// The state file's entry for one of the index's sorted files (runs): its file number, and the expiry class
+/// of its ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RunEntry {
     pub(crate) number: u32,

@@ -61,8 +61,8 @@ impl<'a> Reader<'a> {
     /// Reads a collection's element count.
     ///
     /// # Errors
-    /// The count exceeds the remaining bytes, which is impossible because each element takes at least one
-    /// byte.
+    /// The count exceeds the number of remaining bytes. That cannot happen in valid input, where each element
+    /// takes at least one byte.
     pub fn count(&mut self) -> Result<usize, Malformed> {
         let count = usize::try_from(self.read::<u64>()?).unwrap_or(usize::MAX);
         if count <= self.rest.len() { Ok(count) } else { Err(self.malformed()) }

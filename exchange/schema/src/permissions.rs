@@ -6,7 +6,8 @@ use wire::keys::{Scopes, TokenHash};
 use wire::terms::{Phase, Trading};
 use wire::{AnyCommand, AttachmentKind, Command, CommandKind, ExtraCommand, ExtraCommandKind, ParticipantId};
 
-/// A kind of command, its permission, and whether it can reach a participant's money without being a command of `money`.
+/// A command kind, the permission that an operator needs for it, and whether it can affect or give access to
+/// participants' money even though that permission is not `money`.
 type Row = (u8, OperatorPermission, bool);
 
 /// All commands that operators can give. `scripts/reference` makes the manual's table of these rows and their comments.
@@ -94,8 +95,9 @@ const COMMANDS: [Row; 40] = [
     (ExtraCommandKind::ResetTime as u8, Recovery, false),
 ];
 
-/// Whether a command sets fees, in its body or in an attachment. A listing whose rates are all zero sets none,
-/// whereas a change to zero waives the fees that were agreed before.
+/// Whether a command sets fees, in its body or in an attachment. Defining a new instrument with all rates at
+/// zero does not count. Changing an existing instrument's rates to zero does, because it waives fees that
+/// applied before.
 fn sets_fees(encoded: &AdminCommand) -> bool {
     let schedule = encoded.parts().1.get(AttachmentKind::FeeSchedule);
     match encoded.any_command() {
@@ -107,7 +109,9 @@ fn sets_fees(encoded: &AdminCommand) -> bool {
     }
 }
 
-/// Whether, apart from fees, a command of a kind that can reach money gives nothing that could.
+/// Some kinds of command can give access to participants' money. Returns true if this particular command does
+/// not, for example because it creates a read-only API key or disables a session. Fees are ignored here;
+/// `sets_fees` checks them.
 fn is_harmless(encoded: &AdminCommand) -> bool {
     let only_reads = |scopes| Scopes::READ.includes(scopes);
     let Ok(command) = encoded.any_command() else { return false };
@@ -115,7 +119,9 @@ fn is_harmless(encoded: &AdminCommand) -> bool {
         AnyCommand::Base(Command::DefineInstrument(_)) | AnyCommand::Extra(ExtraCommand::SetMarket(_)) => {
             true
         }
-        // A withdrawal names only the kind of its proposal, so it cannot show whether a listing had fees.
+        // A command that withdraws a four-eyes proposal carries only the kind of the proposed command. It
+        // cannot show whether a proposed instrument had fees, so withdrawing any such proposal counts as
+        // harmless.
         AnyCommand::Extra(ExtraCommand::WithdrawProposal(body)) => {
             body.proposed == CommandKind::DefineInstrument as u8
         }

@@ -15,7 +15,8 @@ use wire::{
 
 const UNKNOWN: &str = "give a command that this release does not know";
 
-/// The kind under which the audit trail lists a command.
+/// The name of the command's kind, as the audit trail shows it. An `AuditNote` is listed under the cluster
+/// request that it records.
 #[must_use]
 pub fn kind_of(command: &AnyCommand<'_>) -> String {
     match command {
@@ -24,7 +25,8 @@ pub fn kind_of(command: &AnyCommand<'_>) -> String {
     }
 }
 
-/// Every result of [`kind_of`] for an operator's command.
+/// The names of all kinds of operator commands in the audit trail, that is, every value that [`kind_of`] can
+/// return for one.
 #[must_use]
 pub fn kinds() -> Vec<String> {
     let base = CommandKind::ALL.iter().filter(|kind| kind.from_operator());
@@ -135,7 +137,8 @@ fn describe_base(command: Command<'_>, say: &Phrases<'_>) -> Option<String> {
     })
 }
 
-// `ExtraCommand` is non-exhaustive, so the compiler demands a wildcard. The lint fails if it hides a variant.
+// `ExtraCommand` is non-exhaustive, so the match needs a wildcard arm. These lints report any known variant
+// that would fall into that arm, so a new command cannot be left without a description.
 #[deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 fn describe_extra(command: ExtraCommand<'_>, say: &Phrases<'_>) -> Option<String> {
     Some(match command {

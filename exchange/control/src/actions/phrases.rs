@@ -79,7 +79,8 @@ impl Phrases<'_> {
         format!("account {}", self.string(name.to_id()))
     }
 
-    /// The id or name for which `key` stands.
+    /// The full id or name behind a 20-byte key, with invisible characters escaped. The key of a long string
+    /// is a hash, so the string itself comes from the attachments.
     pub(super) fn string(&self, key: ClOrdId) -> String {
         visible(&self.attached.string_of(key).to_string())
     }

@@ -13,7 +13,8 @@ use wire::{
     SessionId,
 };
 
-/// Writes a base command, without its extension or attachments.
+/// Writes a command as text, without its extension or attachments. For the `Extra` commands that later rules
+/// versions added, see `any_command`.
 pub(super) fn command(f: &mut fmt::Formatter<'_>, command: &Command<'_>) -> fmt::Result {
     match *command {
         Command::EpochStart(_)

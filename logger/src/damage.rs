@@ -81,8 +81,9 @@ pub enum Resolution {
     GivenUp,
 }
 
-/// Tries to repair damage. If that is impossible for the frame log, durably ends the logger's incarnation so
-/// that the caller can safely truncate the log.
+/// Tries to repair a damaged journal. If the frame log cannot be repaired, the logger durably gives up its
+/// incarnation (voting identity). The caller can then safely truncate the log, because the logger no longer
+/// vouches for the frames that it acknowledged.
 ///
 /// # Errors
 /// `repair` fails, in which case nothing is changed, or the end of the incarnation cannot be stored.
@@ -97,7 +98,8 @@ pub fn resolve_damage(
     if !planted(Fault::SkipRepair) && repair()? {
         return Ok(Resolution::Repaired);
     }
-    // Events are never acknowledged, so their loss does not end the incarnation.
+    // Only the loss of frames forces the logger to give up its incarnation (voting identity). It never
+    // acknowledges events, so losing those breaks no promise.
     if stream == Stream::Frames {
         end_incarnation(promise_store, IncarnationEnd::Damage)
             .context("cannot store the end of this logger's incarnation")?;
@@ -105,8 +107,8 @@ pub fn resolve_damage(
     Ok(Resolution::GivenUp)
 }
 
-/// Re-appends the intact frames that precede the damage in a segment that was set aside. If a majority of the
-/// loggers is damaged, these may be the last copies.
+/// After a damaged segment has been moved out of the log, copies its intact frames, up to the damage, back
+/// into the log. If a majority of the loggers have damaged logs, these may be the only remaining copies.
 fn salvage_intact_frames(log: &mut Journal, options: &Options, aside: &SetAside) -> Result<(), JournalError> {
     let expected = Expected { cluster: Some(options.cluster), stream: Some(options.stream) };
     // Ignore the result: the scan is expected to stop or fail when it reaches the damage.

@@ -41,7 +41,8 @@ pub(crate) struct EventJournal<S, L> {
     next_fetch_at: Nanos,
     names: SessionNames,
     epoch: Epoch,
-    /// Whether the last stored event is known to belong to the epoch's history.
+    /// Whether the command that produced the last stored event is known to be in the current epoch's log. No
+    /// events are appended until this has been checked.
     is_verified: bool,
     /// The number of events dropped because they were malformed or their originating command is not in the
     /// log.
@@ -97,7 +98,8 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         self.stream.begin_session(self.names.of(StreamKind::Events, epoch), self.journal.next());
     }
 
-    /// Updates the event sources if a control message changes the hot engine or the dispute state.
+    /// Updates which nodes events are accepted from, if a control message announces a new hot engine or a
+    /// change in a dispute (a divergence between engines).
     pub(crate) fn handle_message(&mut self, message: &Message) {
         if self.sources.handle_message(message) {
             self.sources.apply(&mut self.stream);
@@ -109,13 +111,15 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         self.stream.schedule_read();
     }
 
-    /// The followed epoch, if all stored events are known to belong to its history.
+    /// The epoch that the logger follows, or `None` until it has checked that all stored events come from
+    /// commands in that epoch's log.
     pub(crate) fn verified_epoch(&self) -> Option<Epoch> {
         self.is_verified.then_some(self.epoch)
     }
 
-    /// Truncates trailing events whose originating commands the history has lost. Returns 0 if that cannot be
-    /// decided yet.
+    /// After an epoch change, removes any events at the end of the journal whose originating commands are not
+    /// in the new epoch's log. Returns a work count: 1 when the check is complete, or 0 if the fate of a
+    /// command is not known yet.
     fn verify_tail(&mut self, status_of: &dyn Fn(Position) -> CauseStatus) -> anyhow::Result<usize> {
         let end = self.journal.next() - 1;
         let mut last = end;
@@ -186,8 +190,9 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
             }
             Some(AppendError::Invalid(what)) => {
                 self.dropped_count += 1;
-                // The correct event with this number is available in the same stream session. Resubscribe, at
-                // a limited rate, to drop the bad copy and request it again.
+                // An invalid event is blocking the stream, but the correct event with the same number can
+                // still be retransmitted in this epoch. Resubscribe, which discards the bad copy and requests
+                // the event again. Do so at a limited rate.
                 if self.log_rate_limit.is_due(now) {
                     tracing::error!(epoch = %self.epoch, void = self.dropped_count, "{what}; an engine sends events that do not belong to the history");
                     self.begin_epoch(self.epoch);
@@ -198,8 +203,9 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
         Ok(work)
     }
 
-    /// Whether to start a fetch: the next event has been missing for so long that the other loggers may have
-    /// archived it.
+    /// Whether to stop waiting for a retransmission of the next event, and fetch it from the other loggers'
+    /// journals instead. That is the case once it has been missing for so long that they may have archived
+    /// it.
     fn is_archived_elsewhere(&self, now: Nanos) -> bool {
         let is_missing = self.stream.missing_since().is_some_and(|since| now.since(since) >= FETCH_AFTER);
         is_missing && now >= self.next_fetch_at

@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use wire::NodeId;
 
-/// Tracks the hot engine and open disputes, which determine the acceptable sources of events.
+/// Decides which nodes the event journal may take events from. That depends on which engine is hot, and on
+/// whether there is an open dispute (an unresolved divergence between engines).
 #[derive(Debug)]
 pub(crate) struct EventSources {
     engines: BTreeMap<NodeId, SocketAddr>,
@@ -33,8 +34,9 @@ impl EventSources {
         }
     }
 
-    /// Marks the known hot engine as stale at the start of an epoch, because terms restart at 1 if the
-    /// supervisors have lost their control log.
+    /// Called at the start of an epoch. Makes the logger accept the next announcement of a hot engine even if
+    /// its term is not higher than the known one. Terms restart at 1 if the supervisors have lost their Raft
+    /// log.
     pub(crate) fn handle_epoch(&mut self) {
         self.is_outdated = true;
     }

@@ -42,7 +42,7 @@ pub(crate) struct FrameLog<S, L> {
     /// The highest local position known to be committed. It can be stale after a truncation, so check that
     /// the log still contains it before use.
     held_committed: Position,
-    /// The last position that the current epoch adopted from earlier epochs.
+    /// The end of the log that the current epoch's leader inherited from earlier epochs.
     parent: Position,
     log_rate_limit: LogRateLimit,
 }
@@ -98,7 +98,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
     }
 
     /// Updates the commit position from a leader's heartbeat. If the heartbeat starts a new epoch, returns
-    /// the session to follow; the caller must persist its promise before calling [`FrameLog::subscribe`].
+    /// the details of that epoch's stream. The caller must then persist the logger's promise before following
+    /// the stream with [`FrameLog::subscribe`].
     pub(crate) fn handle_leading(&mut self, leading: &LeaderHeartbeat) -> Option<SessionStart> {
         let LeaderHeartbeat { epoch, nonce, parent, .. } = *leading;
         let listen = self.acceptor.handle_leader(epoch, nonce, parent, &AsHistory(&self.log));
@@ -143,9 +144,10 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         }
     }
 
-    /// Returns how far a bulk fetch may go: first to the commit position, then to the epoch's parent. The
-    /// second step is needed because a new leader may know of no commits yet and depend on this logger for
-    /// its first.
+    /// Returns the position up to which a lagging logger fetches frames in bulk from its peers. That is
+    /// normally the commit position. Once the log has reached it, the target becomes the end of the log that
+    /// the leader inherited from earlier epochs (`parent`), if that is later. A new leader may not know of
+    /// any commit yet, and may need this logger to catch up before anything can commit.
     fn fetch_target(&self, next: Seq) -> Position {
         if next > self.committed.seq && self.parent.seq > self.committed.seq {
             self.parent
@@ -189,8 +191,9 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
                     if let Ok(frame) = frame
                         && frame.position().seq != next
                     {
-                        // The peer starts after the last sampled position that both logs share, which may be
-                        // before `next`. Rewind the acceptor to match.
+                        // We sent the peer a sample of our log's positions, and it resumes after the latest
+                        // one that its log shares. That can be earlier than `next`, so rewind the acceptor to
+                        // expect this frame.
                         acceptor.expect_again(frame.position().seq);
                     }
                     append_frame(acceptor, log, frame, held_committed, before_first)
@@ -330,8 +333,8 @@ impl<S: Subscription, L: Log> FrameLog<S, L> {
         self.acceptor.may_serve_session(epoch, self.last())
     }
 
-    /// Whether the candidate for `epoch` may fetch this log: it holds our promise, and the log has not
-    /// changed since.
+    /// Whether the sequencer that is a candidate for `epoch` may fetch frames from this log. It may if this
+    /// logger has given it its promise (vote) and the log has not changed since.
     pub(crate) fn may_serve_candidate(&self, epoch: Epoch) -> bool {
         self.acceptor.may_serve_candidate(epoch)
     }
@@ -373,9 +376,9 @@ fn holds(log: &impl Log, position: Position) -> bool {
     log.position_of(position.seq.0) == Some(position)
 }
 
-/// Samples local positions before frame `next`, newest first and at doubling distances, so that a peer can
-/// find a common prefix. A log that leads to `upto` either contains one of them or has nothing in common with
-/// this log.
+/// Picks positions of the local log before frame `next` and no later than `upto`, so that a peer can find a
+/// point up to which both logs agree. They are listed newest first, at doubling distances. The list ends with
+/// the very start of the local log, so a peer that has none of them has nothing in common with this log.
 fn sample_positions(log: &impl Log, next: Seq, upto: Position) -> Vec<Position> {
     let lowest = log.first() - 1;
     let mut number = next.0.saturating_sub(1).min(log.last_position().seq.0).min(upto.seq.0).max(lowest);
@@ -428,8 +431,8 @@ fn append_frame<L: Log>(
     })
 }
 
-/// Truncates the log after `last_common`, because the leader's frame `overruling` conflicts with it. If any
-/// of the removed frames is committed, all are copied aside first.
+/// Truncates the log after `last_common`, because the leader's frame `overruling` conflicts with the local
+/// frames. If any of the frames to be removed is committed, they are all saved to a separate file first.
 fn truncate<L: Log>(
     log: &mut L,
     last_common: Seq,

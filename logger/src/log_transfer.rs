@@ -1,5 +1,6 @@
-//! Bootstraps the log of a logger that starts without an incarnation, by copying from its peers over TCP. The
-//! transfer runs at disk speed and includes archived frames.
+//! Bootstraps the log of a logger that starts without an incarnation (voting identity), because it is new or
+//! may have lost frames. The log is copied from its peers over TCP. The transfer runs at disk speed and
+//! includes archived frames.
 //!
 //! Frames are copied up to the peer's newest snapshot. A snapshot's position is committed and therefore part
 //! of every later history, so conflicting local frames can be truncated.
@@ -19,8 +20,8 @@ use wire::{Command, Frame, Outbound, Position};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How many frames to copy between checks for a shutdown request.
 const FRAMES_PER_CHECK: u64 = 1 << 12;
-/// The maximum number of attempts to query a peer that has not yet verified its event journal against the
-/// current epoch.
+/// How many times to ask a peer where its event journal starts. A peer refuses to answer until it has checked
+/// that journal against the current epoch's log.
 const EVENT_ATTEMPTS: usize = 10;
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The initial step, in frames, of the backward search for a position that both logs share. It doubles on
@@ -65,9 +66,10 @@ pub fn catch_up(log: &mut Journal, others: &[Peer], stop: &dyn Fn() -> bool) -> 
     Ok(())
 }
 
-/// Downloads a base for an empty log: a peer's oldest snapshot for which it still has the subsequent frames.
-/// Returns the snapshot's position. Peers that still have frame 1, or have no snapshot, are skipped; returns
-/// `None` if that leaves none.
+/// Downloads a snapshot from which an empty log can start, for when the peers no longer have the log from
+/// frame 1. It takes a peer's oldest snapshot for which that peer still has all later frames, and returns the
+/// snapshot's position. Peers that still have frame 1, or have no snapshot, are skipped. Returns `None` if no
+/// peer supplies one.
 #[must_use]
 pub fn fetch_log_base(others: &[Peer], store: &SnapshotStore) -> Option<Position> {
     others.iter().find_map(|other| match fetch_base_from(*other, store) {
@@ -79,9 +81,9 @@ pub fn fetch_log_base(others: &[Peer], store: &SnapshotStore) -> Option<Position
     })
 }
 
-/// Decides where an empty event journal should start: at the earliest event that a peer has, or at
-/// `computable`, the earliest that the local log can regenerate. Returns `None` if event 1 is, or may still
-/// be, available.
+/// Decides at which event an empty event journal should start. That is the earlier of the first event that
+/// any peer has, and `computable`, the first that can be regenerated from the local log. Returns `None` if
+/// the journal should start at event 1, because that event is available or may yet become so.
 #[must_use]
 pub fn fetch_first_event(others: &[Peer], computable: Option<Outbound>) -> Option<Outbound> {
     if computable == Some(Outbound(1)) {
@@ -97,8 +99,8 @@ pub fn fetch_first_event(others: &[Peer], computable: Option<Outbound>) -> Optio
             }
         }
     }
-    // Events skipped here stay missing for good. If no peer has reported any events and one did not respond,
-    // skip nothing, because that peer may have them all.
+    // The journal can never get the events before its starting point. So if no peer has reported any events
+    // and some peer did not respond, start at event 1: the silent peer may have them all.
     let first = elsewhere.into_iter().chain(computable).min();
     first.filter(|first| *first > Outbound(1) && (elsewhere.is_some() || have_all_answered))
 }

@@ -34,7 +34,8 @@ pub(crate) fn confirm(dir: &Path, synced: Option<u64>) -> Result<(), JournalErro
 }
 
 /// Lists the files that may hold unsynced data: the segment containing record `synced`, all later segments,
-/// and the watermark and seal files.
+/// and the small files that record how far the journal is synced and archived, and the hashes (seals) of its
+/// full segments.
 fn unconfirmed(dir: &Path, synced: u64) -> Result<Vec<PathBuf>, JournalError> {
     let segments = files::list(dir)?;
     let confirmed = segments.partition_point(|(first, _)| *first <= synced).saturating_sub(1);

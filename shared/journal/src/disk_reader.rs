@@ -22,9 +22,9 @@ pub(crate) struct DiskReader {
 impl DiskReader {
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let direct = i32::try_from(OFlags::DIRECT.bits()).expect("a flag of open");
-        // Probe with a read, because some file systems reject `O_DIRECT` only then rather than on open. Do
-        // not treat `EIO` as lack of support: the fallback would evict the page from the cache, which may
-        // hold its only good copy.
+        // Test `O_DIRECT` with a read, because some file systems accept the flag on open and reject it only
+        // when reading. Do not take `EIO` to mean that it is unsupported. The fallback forces disk reads by
+        // evicting pages from the cache, and after a disk error the cache may hold the only good copy.
         let mut probe = vec![0; 2 * ALIGNMENT];
         let reads_directly = |file: &File| match file.read_at(&mut aligned(&mut probe)[..ALIGNMENT], 0) {
             Ok(_) => true,

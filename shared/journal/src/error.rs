@@ -153,7 +153,8 @@ pub enum JournalError {
         /// The sequence number of the last record known to have been synced.
         synced: u64,
     },
-    /// A sealed segment is missing, or no longer holds the range of records listed in its seal.
+    /// A full segment is missing, or its range of records differs from that in its seal, the range and hash
+    /// that were recorded when the segment filled up.
     #[error(
         "{} was sealed with the numbers {first} to {last}, and these are not in one segment any more: it was changed or removed. Set \
          this directory aside and restore it from another logger",
@@ -167,7 +168,8 @@ pub enum JournalError {
         /// The last sequence number covered by the seal.
         last: u64,
     },
-    /// A segment's records are valid, but their hash differs from the one stored in its seal.
+    /// A segment's records are valid, but their hash differs from its seal, the hash that was recorded when
+    /// the segment filled up.
     #[error(
         "{}: numbers {first} to {last} are intact, but not what was sealed: the hash of them is {found} and was {sealed}. This \
          segment was rewritten: compare this directory with another logger's",

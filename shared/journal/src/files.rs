@@ -212,9 +212,10 @@ pub(crate) fn write_in_place(file: &File, dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Opens a segment for writing and ensures that it owns all of its blocks. A program that copied the file may
-/// have left holes or shared its blocks with the original, and then a full disk would kill the process at a
-/// write to the map.
+/// Opens a segment for writing, and ensures that all its disk blocks are allocated and not shared with
+/// another file. A segment that another program has copied may be sparse, or share blocks with the original.
+/// A write through the memory map would then need a new block, and on a full disk would kill the process with
+/// SIGBUS.
 pub(crate) fn open_to_write(path: &Path) -> Result<File, JournalError> {
     let dir = path.parent().unwrap_or(Path::new("."));
     let open = || File::options().read(true).write(true).open(path).map_err(io_at("open", path));

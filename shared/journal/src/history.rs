@@ -152,7 +152,8 @@ pub(crate) struct SegmentCursor {
     next: u64,
     /// Whether kernel read-ahead is still enabled for the file.
     reads_ahead: bool,
-    /// The journal's directory, if this cursor can race with the writer. Used to re-read the sync watermark.
+    /// The journal's directory, if this cursor may read records while the writer is still writing them. The
+    /// cursor uses it to look up how far the journal has been synced.
     growing: Option<PathBuf>,
     /// The records up to this number are known to be written completely.
     complete: u64,
@@ -268,7 +269,8 @@ fn locate(dir: &Path, position: Position, buffer: &mut [u8]) -> Result<SegmentCu
     if before.seq.0 == number {
         return if before == position { Ok(cursor) } else { Err(not_held(format!("it holds {before}"))) };
     }
-    // Report an unreadable record as damaged, not absent, if it is known to have been synced or sealed.
+    // An unreadable record may simply never have been written. Report it as damaged only if it is known to
+    // have existed, because it was synced or is covered by a full segment's stored hash (seal).
     let is_last = firsts.last() == Some(first);
     let unreadable = |cursor: &SegmentCursor, fault: RecordFault| {
         let is_sealed = |seal: &crate::Seal| seal.first == *first && cursor.next <= seal.last;
@@ -463,8 +465,9 @@ fn find_in_segment(
 ) -> Result<Vec<u8>, JournalError> {
     let mut found = Vec::new();
     let mut lowest: BTreeMap<SessionId, ReportSeq> = BTreeMap::new();
-    // The sessions whose wanted events cannot come later in this segment. A long resend fetches many small
-    // ranges, and would otherwise read all newer segments in full for each of them.
+    // The sessions for which the scan has reached the end of the wanted range. Once that holds for all of
+    // them, the rest of the segment is skipped. Without this shortcut, a long resend, which fetches many
+    // small ranges, would read all newer segments in full for each range.
     let mut passed = BTreeSet::new();
     while passed.len() < missing.len() {
         let read = cursor.read(buffer, u64::MAX)?;
@@ -485,7 +488,9 @@ fn find_in_segment(
                 }
                 lowest.entry(session).or_insert(report);
             }
-            // A report number near the limit proves nothing, because the numbers restart at 1 after it.
+            // Once a session's report number reaches the end of its wanted range, no wanted event can follow
+            // in this segment. Do not conclude that from a very high number: report numbers wrap around to 1
+            // at `ReportSeq::LIMIT`, so lower ones may still follow.
             if missing.get(&session).is_some_and(|(_, upto)| report >= *upto)
                 && report.0 < ReportSeq::LIMIT.0 / 2
             {

@@ -60,10 +60,11 @@ pub struct Opened {
     pub cut_segments: usize,
     /// The last record known to have been synced before the journal was opened.
     pub synced_before: Option<u64>,
-    /// The number of full segments that the syncing thread has yet to seal.
+    /// The number of full segments whose hash (seal) the syncing thread has yet to compute and store.
     pub unsealed: usize,
-    /// Whether seals were lost because the seal file is damaged or missing (older releases wrote none). They
-    /// are recomputed from the segments' current contents.
+    /// Whether the stored hashes (seals) of some full segments were lost, because their file is damaged or
+    /// missing. Older releases wrote no such file. The hashes are recomputed from the segments' current
+    /// contents.
     pub seals_lost: bool,
 }
 
@@ -108,8 +109,9 @@ pub(crate) fn open(
     let lock = Lock::take(dir)?;
     files::remove_spares(dir)?;
     let sealed = seals::read(dir)?;
-    // The watermark can be stale after a power cut, so consult the seals too. They are durable, and a segment
-    // is sealed only after the record that follows it has been synced.
+    // Find the last record that is known to have been synced. The watermark file that records this can be
+    // stale after a power cut, so also consult the seals, the stored hashes of full segments. Seals are
+    // durable, and a segment is sealed only after the record that follows it has been synced.
     let proven = sealed.head().map(|seal| seal.last + 1);
     let synced_before = watermark::read(dir).max(proven);
     confirm(dir, synced_before)?;
@@ -203,8 +205,8 @@ fn create(dir: &Path, options: &Options, before: Position) -> Result<(), Journal
     sync_dir(dir)
 }
 
-/// Returns the (first, last) sequence numbers of the full segments that have no seal yet. Fails if a sealed
-/// segment's range does not match its seal.
+/// Returns the (first, last) sequence numbers of the full segments that have no seal (stored hash) yet. Fails
+/// if a sealed segment's range does not match its seal.
 fn unsealed(dir: &Path, scanned: &Scanned, seals: &[Seal]) -> Result<Vec<(u64, u64)>, JournalError> {
     let ended = scanned.found.split_last().map_or(&[][..], |(_, ended)| ended);
     let ended = ended.iter().map(|found| {
@@ -232,8 +234,8 @@ fn seal_mismatch(dir: &Path, seal: &Seal) -> JournalError {
     JournalError::Unsealed { file: segment_path(dir, first), first, last }
 }
 
-/// Turns a spare into a segment by writing the header and renaming the file. If the rename fails, the spare
-/// is returned with the error.
+/// Turns a preallocated spare file into a segment by writing the header and renaming the file. If the rename
+/// fails, the spare is returned with the error.
 pub(crate) fn begin_segment(
     dir: &Path,
     mut spare: SpareSegment,

@@ -67,15 +67,15 @@ pub(crate) fn list_archived(dir: &Path) -> Result<Vec<(u64, PathBuf)>, JournalEr
         archived.extend(list(place)?);
     }
     archived.sort_unstable();
-    // A segment that is being moved to the store appears in both directories.
+    // A segment that is being moved from `archive/` to long-term storage appears in both directories.
     archived.dedup_by_key(|(first, _)| *first);
     Ok(archived)
 }
 
 /// The chunk size for comparing a copy with its original, in bytes.
 const COMPARED_LEN: usize = 1 << 20;
-/// The limit on numeric suffixes to try when earlier journals have left archive directories with the same
-/// name.
+/// If an earlier journal has left an archive directory with the wanted name, a numeric suffix is added to the
+/// name. This limits how many suffixes are tried.
 const MAX_EARLIER_STORES: u32 = 10_000;
 
 /// Moves the oldest segment in `archive/` to the directory `root/name`, usually on another disk. Readers find
@@ -284,8 +284,8 @@ impl Damage {
         sources: &mut [Box<dyn RecordSource + '_>],
     ) -> Result<PathBuf, RepairError> {
         let _lock = Lock::take(dir)?;
-        // If two adjacent segments do not match up, either could be the damaged one, so try the neighbours
-        // too.
+        // The error may have blamed the wrong segment: if two adjacent segments do not match up, either could
+        // be the damaged one. So try to repair the following and the preceding segment too.
         let follower =
             seals::read(dir)?.seals.iter().map(|seal| seal.first).find(|first| *first == self.number);
         let previous = list(dir)?.into_iter().map(|(first, _)| first).rfind(|first| *first <= self.kept);
@@ -323,8 +323,8 @@ fn set_aside(dir: &Path, Damage { first, mut kept, .. }: Damage) -> Result<SetAs
     let mut moved: Vec<_> = segments.iter().filter(|(number, _)| *number >= first).collect();
     let mut archived = Vec::new();
     if moved.len() == segments.len() {
-        // No live segment remains to follow on from the archive. Set the archive aside too, so that the whole
-        // history is fetched again.
+        // Every unarchived segment is being set aside, so nothing would be left to continue from the archived
+        // ones. Set the archive aside too, so that the whole history is fetched again.
         let archive = dir.join(ARCHIVE);
         if archive.is_dir() {
             archived = list(&archive)?;

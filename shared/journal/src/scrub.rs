@@ -19,8 +19,9 @@ pub fn segments_to_scrub(dir: &Path) -> Result<Vec<u64>, JournalError> {
     Ok(firsts.into_iter().collect())
 }
 
-/// Verifies one segment incrementally: completely if it is sealed, otherwise up to the sync watermark. A
-/// concurrent truncation or move can cause a false alarm, in which case the repair finds nothing to fix.
+/// Re-reads one segment from disk in small steps, to detect latent damage. A sealed segment, which is full
+/// and has a stored hash, is verified completely; any other only up to the last synced record. A concurrent
+/// truncation or move can cause a false alarm, in which case the subsequent repair finds nothing to fix.
 #[derive(Debug)]
 pub struct SegmentScrub {
     reader: SegmentReader,

@@ -182,8 +182,8 @@ impl SegmentHashing {
             let offset = reader.offset;
             if *is_trusted {
                 last.seq.0 = reader.skim(last.seq.0, until - offset, |message| hasher.add(message))?;
-                // If skimming made no progress, it hit either the end of the records or damage. The full
-                // check below tells which.
+                // `skim` is the fast path, which does not verify checksums. If it made no progress, it hit
+                // either the end of the records or damage. The full check below tells which.
                 if reader.offset > offset {
                     continue;
                 }

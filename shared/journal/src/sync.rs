@@ -44,7 +44,8 @@ pub(crate) struct Shared {
     spare: Mutex<Option<SpareSegment>>,
     spares_made: AtomicU64,
     watermark: Watermark,
-    /// Locked while a seal is appended or removed, never while a segment is hashed.
+    /// The file with the seals (hashes) of full segments. The lock is held while a seal is appended or
+    /// removed, but never during the slow hashing of a segment.
     seals: Mutex<SealFile>,
     /// The sequence number just before the first live record. Records up to it are archived or were never in
     /// this journal.
@@ -61,8 +62,8 @@ pub(crate) struct Shared {
 /// while syncing a segment.
 #[derive(Debug, Default)]
 struct State {
-    /// Incremented on each truncation. A sync raises the watermark only if the generation did not change
-    /// while it ran.
+    /// Incremented on each truncation. A sync marks records as synced only if this did not change while it
+    /// ran, because a truncation may have replaced the records that the sync covered.
     generation: u64,
     /// The segments that may hold unsynced records, each with its first sequence number. The last is the
     /// active segment.
@@ -281,7 +282,8 @@ pub struct Syncer {
     /// The last position that [`Syncer::archive_once`] verified to be in the log, cached to avoid repeating
     /// the check.
     archive_limit: Option<Position>,
-    /// The hash in progress, with the truncation generation in which it started.
+    /// The segment that is partly hashed, and the number of truncations at the time that hashing began. If
+    /// another truncation happens, the work is discarded.
     hashing: Option<(u64, SegmentHashing)>,
 }
 
@@ -333,12 +335,14 @@ impl Syncer {
         }
         let mut state = shared.state();
         if state.generation == generation {
-            // All segments of the batch but the last were full, so they need no further sync.
+            // Of the segments just synced, all but the last were already full and will not be written again.
+            // Remove them from the list of segments to sync.
             let written = self.batch.last().map_or(0, |(first, _)| *first);
             state.unsynced.retain(|(first, _)| *first >= written);
             state.renames_synced = state.renames_synced.max(renames);
             if target > shared.synced() {
-                // Ignore a full disk. The file then keeps a lower watermark, which is safe.
+                // Record the last synced sequence number in the watermark file. If the disk is full, ignore
+                // the error: the file keeps its earlier, lower value, which is safe.
                 if let Err(source) = shared.watermark.write(target)
                     && !is_full_disk(&source)
                 {
@@ -352,8 +356,8 @@ impl Syncer {
         Ok(shared.synced())
     }
 
-    /// Seals the oldest unsealed full segment, provided that a record in the following segment has been
-    /// synced. Returns `None` if there is nothing to seal.
+    /// Computes and stores the hash (seal) of the oldest full segment that has none yet, provided that a
+    /// record in the following segment has been synced. Returns `None` if there is nothing to seal.
     ///
     /// # Errors
     /// [`JournalError::NoSpace`] is retryable. Any other error is not: it means that synced records cannot be

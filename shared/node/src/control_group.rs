@@ -45,7 +45,7 @@ pub struct ControlGroup<S = DatagramSocket> {
     /// The last heartbeat that this node sent.
     own_heartbeat: Option<NodeHeartbeat>,
     /// The latest epoch that the supervisors have granted. If this node is a voting logger in that epoch,
-    /// also the incarnation (identity of the logger's storage) to which the grant gives the vote.
+    /// also the incarnation (voting identity) under which the grant lists it.
     granted: Option<(Epoch, Option<Incarnation>)>,
     /// The source address and latest heartbeat of another process that uses this node's id.
     duplicate: Option<(SocketAddr, NodeHeartbeat)>,

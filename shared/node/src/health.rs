@@ -319,8 +319,8 @@ impl Health {
         (heard_at != Nanos(0)).then(|| now.since(heard_at))
     }
 
-    /// Records whether this logger, with the storage that it currently has, is a voter in the latest epoch
-    /// that the supervisors have granted.
+    /// Records whether this logger, under its current incarnation (voting identity), is a voter in the latest
+    /// epoch that the supervisors have granted.
     pub(crate) fn set_votes(&self, votes: bool) {
         self.votes.store(if votes { VOTES } else { DOES_NOT_VOTE }, Ordering::Relaxed);
     }

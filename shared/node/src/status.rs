@@ -414,8 +414,8 @@ pub struct Supplement {
     pub lost_timers: Option<NonZeroU64>,
     /// Engines only: the last position at which another engine had the same digest.
     pub attested: Option<Position>,
-    /// Loggers only: whether the logger, with the storage that it currently has, is a voter, as far as it
-    /// knows.
+    /// Loggers only: whether the logger, under its current incarnation (voting identity), is a voter, as far
+    /// as it knows.
     pub votes: Option<bool>,
     /// Engines only: the utilization of each limit.
     pub limits: Vec<LimitUsage>,

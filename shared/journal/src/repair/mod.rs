@@ -18,7 +18,8 @@ use crate::JournalError;
 /// Why damage was not repaired.
 #[derive(Debug, thiserror::Error)]
 pub enum RepairError {
-    /// There is no seal or intact later record against which to verify a repair.
+    /// A repair could not be verified: the segment has no stored hash (seal), and no intact record follows
+    /// the damage.
     #[error("no intact record follows the damage, so it may include the end")]
     NoProof,
     /// No source has the damaged records.

@@ -25,8 +25,8 @@ pub struct Patch {
 
 /// Plans the repair of the segment that starts at record `first`. Returns `None` if the segment is intact.
 ///
-/// `number` is the first record known to be damaged. The journal's last segment is repaired only up to the
-/// next intact record from there.
+/// `number` is the first record known to be damaged. In the journal's last segment, whose true end is
+/// unknown, the repair extends only to the first intact record at or after `number`.
 ///
 /// # Errors
 /// The segment cannot be repaired, possibly only because a source is unavailable.

@@ -95,8 +95,9 @@ impl DamagedRange {
         })
     }
 
-    /// Takes each record from the first copy that has a valid successor to the previous record, then verifies
-    /// the result against the seal or the end position.
+    /// Builds the range record by record, taking each from the first of `copies` whose version validly
+    /// follows the previous record. Returns the result only if it matches the segment's stored hash (seal)
+    /// or, without one, the expected end position.
     fn assemble(&self, copies: &[&Records]) -> Option<Rebuilt> {
         let previous = self.first - 1;
         let is_plain = self.stream == Stream::Events || previous == 0;
@@ -121,8 +122,10 @@ impl DamagedRange {
     }
 }
 
-/// Rewrites each fetched event's publisher fields to match its neighbour in the local journal. Another logger
-/// may have received the same event from a different engine, and its bytes would then not match our seal.
+/// An event's header names the engine that published it, and another logger may have received the same event
+/// from a different engine. Its copy would then not match the stored hash (seal) of our segment. This
+/// overwrites those header fields in each fetched event with the values from a neighbouring intact event in
+/// the local journal.
 fn take_publishers(events: &mut Records, own: &Records) {
     for (number, event) in events {
         let neighbour = own.range(..*number).next_back().or_else(|| own.range(*number..).next());

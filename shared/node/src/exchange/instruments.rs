@@ -14,8 +14,8 @@ use wire::{CurrencyId, InstrumentId, ParticipantId, Price, Qty, Symbol};
 const MAX_VALUE: u64 = 1 << 40;
 /// The maximum number of decimal places in a price.
 const MAX_DECIMALS: u8 = 12;
-/// The maximum by which a currency's decimals may exceed the price and quantity decimals combined. This keeps
-/// the value of the largest order within 128 bits.
+/// How many more decimal places a currency may have than an instrument's price and quantity have together.
+/// This keeps the value of the largest order within 128 bits.
 const MAX_SURPLUS_DECIMALS: u8 = 12;
 /// The maximum quantity, in the instrument's smallest unit.
 pub(super) const MAX_QUANTITY: u64 = 1 << 60;

@@ -26,8 +26,9 @@ const MAX_DECIMALS: u8 = 18;
 /// overflowing an `i128`.
 const MAX_AMOUNT: i128 = 1_000_000_000_000_000_000_000_000_000_000;
 
-/// The most sessions that an engine supports. `count` is checked against it before the entry is expanded, so
-/// that a mistyped number cannot exhaust the memory.
+/// The maximum number of sessions that an engine supports. A `[[session]]` entry can define many sessions
+/// through its `count` key. That key is checked against this limit before the sessions are generated, so that
+/// a mistyped number cannot exhaust memory.
 const MAX_SESSIONS: u32 = 1 << 20;
 
 /// Checks that an id is unique and below the engine's limit.
@@ -155,7 +156,8 @@ pub(super) fn created_sessions(file: &File) -> (SessionLimits, SessionSchedule) 
     (SessionLimits { rate, hard_rate: limit(file.fix.hard_rate).max(rate), in_flight }, schedule)
 }
 
-/// Sets which sessions get copies of which execution reports.
+/// Validates each session's `drop_copy` setting, and records in `sessions` whose execution reports that
+/// session receives copies of.
 fn drop_copies(
     source: &SourceFile<'_>,
     file: &File,
@@ -190,7 +192,8 @@ fn drop_copies(
     Ok(())
 }
 
-/// The participants, accounts and sessions whose reports are copied, each once.
+/// Resolves a `drop_copy` setting into the participants, accounts and sessions whose execution reports are to
+/// be copied. Fails if the list is empty, or if an item is unknown or repeated.
 fn copied(
     asked: &raw::DropCopy,
     file: &File,

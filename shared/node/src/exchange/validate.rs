@@ -15,8 +15,8 @@ use wire::market::MarketTerms;
 use wire::terms::{InstrumentTerms, SelfTrade};
 use wire::{InstrumentId, ParticipantId};
 
-/// The number of frames that the first epoch needs besides the founding commands: one each to start the
-/// epoch, set the rules version and open the epoch.
+/// The number of frames that the first epoch needs besides the founding commands, which define the configured
+/// market: one each to start the epoch, set the rules version and open the epoch.
 const EPOCH_START_FRAMES: usize = 3;
 
 pub(crate) struct Market {

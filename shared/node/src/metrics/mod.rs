@@ -5,7 +5,7 @@
 //!   hot threads ──▶ Histogram, Counter: atomic numbers ──▶ /metrics
 //! ```
 //!
-//! Nothing on the left ever waits for anything on the right.
+//! The threads that produce the data never block on the HTTP thread that serves it.
 
 mod histogram;
 mod http;

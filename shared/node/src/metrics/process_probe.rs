@@ -60,9 +60,11 @@ impl ProcessProbe {
     /// Whether clients should be routed to this process. The message has a line for each node that is not
     /// ready.
     ///
-    /// If the process hosts gateways or web nodes, their readiness decides, since they can serve clients
-    /// through other hosts whatever the state of the local nodes. The other core nodes only need to have
-    /// caught up once, so that a rolling upgrade does not move on to the next host too early.
+    /// If the process hosts gateways or web nodes, these must be ready, but its other nodes need not be:
+    /// clients can still be served using the nodes on other hosts. Its sequencers, engines, loggers and
+    /// supervisors must only have caught up once since the process started, so that a rolling upgrade does
+    /// not move on to the next host too early. A process without gateways or web nodes is ready only if all
+    /// its nodes are.
     pub(super) fn readiness(&self) -> Result<String, String> {
         let probes = self.probes();
         let serves_clients = |role: Role| matches!(role, Role::Gateway | Role::Web);

@@ -138,7 +138,7 @@ impl StatusCollector {
         Ok(())
     }
 
-    /// Encodes the faults that an engine survives.
+    /// Encodes the metrics for faults that do not stop an engine: a failed snapshot, and lost timers.
     fn engine_faults(&self, metrics: &mut MetricEncoder<'_>) -> fmt::Result {
         metrics.gauge(
             "lockstep_engine_snapshot_failing",

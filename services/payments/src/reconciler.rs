@@ -224,8 +224,8 @@ async fn run_if_due(app: &App, address: &str, time: Option<jiff::civil::Time>) -
     }
     let planned = time.and_then(|time| Time::parse(&format!("{}T{time}Z", now.date())));
     let Some(planned) = planned.filter(|planned| *planned <= now) else { return Ok(()) };
-    // Fetch only up to midnight, so that every fetched day is complete. `Listing::into_statements` explains
-    // why.
+    // Fetch whole days only. `Listing::into_statements` makes one statement per day, so that a day that is
+    // fetched again after a database restore yields fee postings with the same ids.
     let until = midnight_before(now);
     let fetched = app.database.run(reconciliations::fetched).await?;
     if fetched.is_some_and(|(period, at)| at >= planned && period.end >= until) {

@@ -24,7 +24,7 @@ const COLUMNS: [&str; 11] = [
 /// How a statement is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Format {
-    /// Plain text with aligned columns, for people to read.
+    /// For people.
     Text,
     /// For spreadsheets. The first and the last row have the opening and the closing balance.
     Csv,

@@ -123,8 +123,9 @@ fn totals(
     opening: Balances,
     [start, end]: [Time; 2],
 ) -> Result<Totals, DatabaseError> {
-    // Amounts are decimal strings, so group them by their number of decimals and sum them as integers. SQLite
-    // and PostgreSQL share no function for finding a character, so `ltrim` strips what precedes it instead.
+    // Amounts are stored as decimal strings, so group them by their number of decimals and sum them as
+    // integers. The query must locate the `/` in an entry id and the `.` in an amount. SQLite and PostgreSQL
+    // have no common function for that, so it uses `ltrim` to strip the characters before them.
     let queries = queries!(
         "CASE WHEN entry_id LIKE '%/%'
               THEN substr(entry_id, 1, length(entry_id) - length(ltrim(entry_id, 'abcdefghijklmnopqrstuvwxyz0123456789-_')) + 1) ELSE '' END AS kind,
@@ -153,8 +154,9 @@ fn opening(connection: &mut Connection, request: &Request) -> Result<Balances, D
     Ok(totals(connection, request, Balances::default(), [Time(0), request.start])?.balances)
 }
 
-/// The earliest entries in `[start, end)`, sorted by time. `limit` applies to each of three queries, so the
-/// result can be longer.
+/// The account's earliest ledger entries in `[start, end)`, sorted by time. Credits, debits and entries made
+/// on the account's behalf are queried separately, each up to `limit`, so the result can have three times
+/// that many.
 fn entries(
     connection: &mut Connection,
     request: &Request,

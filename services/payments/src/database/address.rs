@@ -45,7 +45,7 @@ pub(super) struct TlsSettings {
     /// The client's certificate and key.
     pub(super) identity: Option<(PathBuf, PathBuf)>,
     pub(super) sends_server_name: bool,
-    /// The accepted minor versions of TLS 1.
+    /// The accepted TLS versions, by minor number: 2 means TLS 1.2, and 3 means TLS 1.3.
     pub(super) versions: std::ops::RangeInclusive<u8>,
 }
 
@@ -69,7 +69,7 @@ impl Address {
         url: &str,
         environment: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, DatabaseError> {
-        // A password may contain `?` and `/`.
+        // Split off the user name and password first, because a password may contain `?` and `/`.
         let hosts_start = url.find('@').map_or_else(|| url.find("://").map_or(0, |at| at + 3), |at| at + 1);
         let (user, rest) = url.split_at(hosts_start);
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -113,7 +113,8 @@ fn configure(url: &str) -> Result<Config, DatabaseError> {
     if config.get_target_session_attrs() == TargetSessionAttrs::Any {
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
     }
-    // The client library starts TLS only with a host name.
+    // The client library starts TLS only if it has a host name. If the URL gives only `hostaddr`, use those
+    // IP addresses as host names.
     if config.get_hosts().is_empty() {
         for address in config.get_hostaddrs().to_vec() {
             config.host(address.to_string());

@@ -1,5 +1,5 @@
-//! Discrepancies that need manual attention and are found outside a reconciliation. They are stored as
-//! mismatches, so they trigger the same alert.
+//! Discrepancies that need manual attention and are found outside a reconciliation. They are stored in the
+//! `mismatch` table, so that monitoring reports them like the mismatches of a reconciliation.
 
 use super::{Connection, DatabaseError};
 use crate::ids::uuid_of;

@@ -48,7 +48,8 @@ pub fn load(connection: &mut Connection, id: &str) -> Result<Option<Booking>, Da
     connection.query_one(select!("WHERE booking_id = $1"), &[id.into()])?.as_ref().map(booking_of).transpose()
 }
 
-/// Bookings, the newest first, starting after the one that has this time and id.
+/// Lists manual bookings, newest first. `after` is the pagination cursor: the time and id of the previous
+/// page's last booking.
 ///
 /// # Errors
 /// The query fails.
@@ -273,7 +274,8 @@ pub fn finish(
     // Reload under the lock, because another process may have finished the booking in the meantime.
     let booking = load(connection, id)?.unwrap_or(booking);
     let (status, rejection) = match (outcome, booking.status) {
-        // Success overrides a rejection of another process's attempt, because the money has moved.
+        // Record a success even if another process has recorded its own attempt as rejected, because the
+        // money has moved.
         (Outcome::Done, BookingStatus::Pending | BookingStatus::Rejected) => {
             add_entry(connection, &booking, now)?;
             ledger_entries::confirm(connection, &entry_id(&booking), id, now)?;

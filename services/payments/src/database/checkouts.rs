@@ -18,7 +18,8 @@ pub struct Details {
     pub buyer_info: String,
     /// The shop's JSON description of the seller.
     pub seller_info: String,
-    /// A token of the provider, never a card number.
+    /// The shop's JSON about the buyer's card, such as a token from the provider. It never contains a card
+    /// number.
     pub credit_card_info: String,
     /// The buyer's account, if they have one.
     pub buyer_account: String,
@@ -428,7 +429,8 @@ pub fn of_payment(connection: &mut Connection, payment: &str) -> Result<Option<S
     connection.value("SELECT checkout_id FROM hosted_session WHERE provider_payment = $1", &[payment.into()])
 }
 
-/// The caller that created a checkout. `None` if the checkout is unknown or predates schema 3.
+/// The caller that created a checkout. `None` if the checkout is unknown, or was stored before version 3 of
+/// the database schema.
 ///
 /// # Errors
 /// A database operation failed.
@@ -489,8 +491,8 @@ pub fn unpaid(
     )
 }
 
-/// The hash of the request that created a checkout. Also locks the id, so no other transaction can create the
-/// checkout until this one ends.
+/// The hash of the request that created a checkout, or `None` if the checkout does not exist. Also locks the
+/// id, so that no other transaction can create the checkout until the current transaction ends.
 ///
 /// # Errors
 /// A database operation failed.

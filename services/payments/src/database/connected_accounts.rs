@@ -13,7 +13,8 @@ pub fn token_of(connection: &mut Connection, account: &str) -> Result<Option<Str
     connection.value("SELECT provider_token FROM connected_account WHERE account = $1", &[account.into()])
 }
 
-/// The generation number for a seller's next connected account. Zero if the seller has none yet.
+/// The generation number to give a seller's next connected account at the provider. It is zero for the first
+/// account, and rises by one each time the account is replaced.
 ///
 /// # Errors
 /// A database operation failed.
@@ -37,7 +38,9 @@ pub fn owner_of(
     row.map(|row| Ok((row.get("account")?, row.get("caller")?))).transpose()
 }
 
-/// Whether `destination` is a connected account that is known not to be the current one of `account`.
+/// Whether a pay-out from the seller `account` to `destination` would go to the wrong connected account. If
+/// the seller has a connected account, every other one is wrong. If the seller has none, those of other
+/// sellers are wrong.
 pub(crate) fn is_wrong_destination(
     connection: &mut Connection,
     account: &str,
@@ -49,10 +52,11 @@ pub(crate) fn is_wrong_destination(
     })
 }
 
-/// Records a connected account that this installation created. The highest generation wins.
+/// Records a connected account that this installation created for a seller. It replaces the seller's stored
+/// account if it has a higher generation number, which means that it was created as a replacement.
 ///
-/// A lost response can leave a seller with two accounts of the same generation. The first to complete
-/// onboarding then wins, and until then the first one recorded.
+/// A lost response can leave a seller with two accounts of the same generation. The one that was recorded
+/// first is kept, unless the other one completes onboarding before it.
 ///
 /// # Errors
 /// A database operation failed.

@@ -153,9 +153,9 @@ pub fn add(
     store(connection, &before, &after, now)
 }
 
-/// Records that money of a dispute or refund has come back to an account. If its debt was written off, the
-/// write-off is reversed, because the account would otherwise be paid twice. `credit_id` must be unique to
-/// this credit.
+/// Records that an account got money back because a dispute was won or a refund failed. If the debt from that
+/// dispute or refund was written off, the write-off is reversed, because the account would otherwise keep
+/// money that it never paid. `credit_id` must be unique to this credit.
 pub(super) fn recover(
     connection: &mut Connection,
     account: &str,

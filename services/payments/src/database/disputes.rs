@@ -219,7 +219,8 @@ pub fn store(
 /// A ledger entry as (debit account, credit account, amount, reason). A negative amount swaps the accounts.
 type Entry<'a> = (&'a str, &'a str, Amount, &'a str);
 
-/// Books the step that a part just completed: `take` (the debit) or `settle` (the fee and the shortfall).
+/// Books the ledger entries for the step that was just completed for one account's share of a dispute: `take`
+/// debits the account, and `settle` books the fee and whatever the account could not pay.
 fn book_withdrawal(
     connection: &mut Connection,
     dispute: &Dispute,
@@ -241,14 +242,15 @@ fn book_withdrawal(
     book(connection, dispute, part, step, entries, now)
 }
 
-/// The account to book an adjustment against. An extra charge to a seller goes to the debts account, and is
-/// collected immediately as far as the seller's balance allows.
+/// The account to credit or debit when a payer's share of a dispute changes by `change`. This is normally the
+/// payer's own account. An extra charge to a seller is instead booked as a debt, which is then collected as
+/// far as the seller's balance allows.
 pub(crate) fn account_for(part: &Part, change: Cost) -> &str {
     if change.total().is_negative() && !part.is_unowned() { DEBTS } else { &part.account }
 }
 
-/// Books the adjustment of a part after a later provider transaction, or after staff assigned the dispute to
-/// an order.
+/// Books a change in one account's share of a dispute. The share changes when the provider returns or
+/// withdraws money after the initial withdrawal, or when staff assign the dispute to an order.
 fn book_change(
     connection: &mut Connection,
     dispute: &Dispute,
@@ -340,7 +342,8 @@ pub fn locate(
     Ok(Some((id, parts)))
 }
 
-/// For each part of a located dispute, how much of it the payer has also refunded.
+/// For each account's share of a dispute, how much of that share the account has also refunded to the buyer,
+/// and so has paid twice. The dispute's checkout must have been found.
 ///
 /// # Errors
 /// A database operation failed, or the dispute's checkout is missing.
@@ -352,7 +355,8 @@ pub fn refunded(
     let missing = || DatabaseError::Content(format!("the dispute {} has no checkout", dispute.id));
     let id = dispute.checkout.as_deref().ok_or_else(missing)?;
     let checkout = super::checkouts::load(connection, id)?.ok_or_else(missing)?;
-    // The shares for an amount of zero are net of all accepted refunds.
+    // Passing a disputed amount of zero yields what is left of each order after its pending and completed
+    // refunds.
     let shares = checkout.dispute_shares(&dispute.payment, Amount::ZERO, now);
     Ok(dispute.refunded(|wanted| {
         let own =

@@ -1,14 +1,14 @@
-//! This installation's identity: the mark that tags its objects at the provider, and the key that signs
-//! buyers' links.
+//! This installation's identity. Its *mark* is an id that it puts in the metadata of objects at the provider,
+//! to tell them from those of other programs. Its link key signs the URLs that buyers are sent to.
 
 use super::{Connection, DatabaseError};
 use crate::ids::uuid_of;
 use crate::links::Links;
 use crate::time::Time;
 
-/// Loads or creates this installation's mark and link key. The mark is initially derived from the service's
-/// URL, so a database restored from any backup gets the same one. Once stored, it is kept even if the URL
-/// changes.
+/// Loads or creates this installation's mark (the id that tags its objects at the provider) and the key that
+/// signs buyers' links. The mark is initially derived from the service's URL, so a database restored from any
+/// backup gets the same one. Once stored, it is kept even if the URL changes.
 pub(crate) fn load(
     connection: &mut Connection,
     provider: &str,

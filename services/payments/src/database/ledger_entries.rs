@@ -13,8 +13,8 @@ pub(super) struct LedgerEntry<'a> {
     /// The checkout id. If both this and `confirmed_at` are `None`, the executor sends the entry to the
     /// wallet as a standalone transfer.
     pub(super) checkout: Option<&'a str>,
-    /// The seller whose sale, refund or dispute it is part of. It is on that seller's statement even if it
-    /// moves money between other accounts, as a commission does.
+    /// The seller whose sale, refund or dispute this entry is part of. The entry appears on that seller's
+    /// statement even if it moves money between two other accounts, as a commission does.
     pub(super) seller: Option<&'a str>,
     /// The account that pays.
     pub(super) debit: &'a str,
@@ -79,7 +79,8 @@ pub(super) fn withdraw(connection: &mut Connection, id: &str) -> Result<(), Data
     Ok(())
 }
 
-/// Takes the lock that serializes hold-back decisions for `account`, until the transaction ends.
+/// Locks the sales of `account` until the transaction ends, so that concurrent payments decide one at a time
+/// how much of the seller's money to hold back.
 ///
 /// # Errors
 /// A database operation failed.

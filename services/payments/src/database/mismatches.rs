@@ -15,9 +15,9 @@ pub struct StoredMismatch {
     pub class: Class,
     /// The name of the disposition, which says how the mismatch is to be handled.
     pub disposition: String,
-    /// The day of the movement.
+    /// The date of the transaction that the mismatch is about.
     pub date: String,
-    /// The movement's reference in the statement.
+    /// The reference that the statement gives for the transaction.
     pub reference: String,
     /// The id of the related ledger entry, if any.
     pub known: Option<String>,
@@ -27,7 +27,7 @@ pub struct StoredMismatch {
     pub in_ledger: Option<Amount>,
     /// The amount in the file.
     pub in_file: Option<Amount>,
-    /// The account and the name of the statement.
+    /// The statement in which the mismatch was found, identified by its account and its name.
     pub statement: String,
     /// A description of the mismatch, including the wallet's reason if it rejected the last booking.
     pub explanation: String,
@@ -75,7 +75,8 @@ fn mismatch_of(row: &Row) -> Result<StoredMismatch, DatabaseError> {
     })
 }
 
-/// Open mismatches, the oldest first, starting after the one that was found at this time with this id.
+/// Lists open mismatches, oldest first. `after` is the pagination cursor: the `found_at` and id of the
+/// previous page's last mismatch.
 ///
 /// # Errors
 /// The query fails.

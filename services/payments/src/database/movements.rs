@@ -64,7 +64,7 @@ pub struct Movement {
     pub order: Option<String>,
     /// The provider's id of the pay-out or refund, or of the disputed payment.
     pub provider_id: Option<String>,
-    /// Why it was made, or why it failed.
+    /// The reason for the refund or dispute, or why the pay-out is waiting or failed.
     pub reason: Option<String>,
     /// Why the movement is dead-lettered, if it is.
     pub stopped: Option<String>,
@@ -82,7 +82,7 @@ pub struct Movement {
     pub reversed: Option<Amount>,
 }
 
-/// Money that is taken back from a connected account.
+/// A reversal of a pay-out: money that is taken back from a seller's connected account at the provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reversal {
     /// The id assigned by the shop or the provider.
@@ -99,8 +99,9 @@ pub struct Reversal {
     pub failure: Option<String>,
 }
 
-/// Builds the search query for one kind of movement. `$rows` must yield the same columns for every kind.
-/// `$accounts` selects the accounts of the outer row `m`.
+/// Builds the search query for pay-outs, refunds or disputes. `$rows` is the SQL that selects them, and must
+/// yield the same columns for all three. `$accounts` is a subquery for the sellers' accounts of one such row,
+/// which it can refer to as `m`.
 macro_rules! query {
     ($rows:literal, $accounts:literal) => {
         concat!(
@@ -114,8 +115,8 @@ macro_rules! query {
     };
 }
 
-/// Builds both queries for one kind of movement: the search, and a lookup with the condition `$by_key` on
-/// `$1`.
+/// Builds the two queries for pay-outs, refunds or disputes: the search, and a lookup by key. `$by_key` is
+/// the lookup's `WHERE` condition, with the key as `$1`.
 macro_rules! queries {
     ($rows:literal, $accounts:literal, $by_key:literal) => {
         (query!($rows, $accounts), concat!($rows, " WHERE ", $by_key))
@@ -201,8 +202,8 @@ fn movement_of(connection: &mut Connection, kind: Kind, row: &Row) -> Result<Mov
     Ok(movement)
 }
 
-/// Maps a wallet transfer id or a provider's reversal id to the id of its movement. Any other search text is
-/// returned unchanged.
+/// Maps a wallet transfer id or a provider's reversal id to the id of the pay-out, refund or dispute that it
+/// belongs to. Any other search text is returned unchanged.
 fn main_id(connection: &mut Connection, text: &str) -> Result<String, DatabaseError> {
     if let Some(entry) = connection
         .value::<String>("SELECT entry_id FROM ledger_entry WHERE transaction_id = $1", &[text.into()])?
@@ -236,9 +237,9 @@ pub fn reversals(connection: &mut Connection, pay_out: &str) -> Result<Vec<Rever
     rows.iter().map(reversal).collect()
 }
 
-/// Finds movements of one kind, the newest first. `search.state` is the name of a state or `stopped`, and
-/// `search.text` an id or an account. With `after`, the list continues after the movement that has this time
-/// and key.
+/// Searches pay-outs, refunds or disputes, newest first. `search.state` is the name of a state, or `stopped`
+/// for dead-lettered ones. `search.text` is an id or an account. `after` is the pagination cursor: the
+/// creation time and key of the previous page's last result.
 ///
 /// # Errors
 /// A query fails.
@@ -272,7 +273,7 @@ pub fn search(
     rows.iter().map(|row| movement_of(connection, kind, row)).collect()
 }
 
-/// The movement with this key.
+/// Loads the pay-out, refund or dispute with this key.
 ///
 /// # Errors
 /// A query fails.

@@ -1,6 +1,6 @@
 //! One connection to PostgreSQL, with a time limit on every wait.
 //!
-//! Nothing outlives a transaction on the server: statements are unnamed, and settings and locks are local to
+//! No state on the server outlives a transaction: statements are unnamed, and settings and locks are local to
 //! the transaction. That is what PgBouncer's transaction mode requires.
 
 use super::address::{Address, CONNECT_TIMEOUT, Roots, TlsSettings};
@@ -37,7 +37,7 @@ pub struct PostgresConnection {
 struct Session {
     client: Client,
     connector: MakeRustlsConnect,
-    /// Reads and writes the socket.
+    /// The background task that reads and writes the connection's socket.
     driver: JoinHandle<()>,
 }
 

@@ -1,12 +1,13 @@
-//! How far each of the provider's lists has been read.
+//! Stores a watermark for each of the provider's list endpoints: the time up to which the service has read
+//! that list to find activity that it missed.
 
 use super::{Connection, DatabaseError};
 use crate::provider::Listing;
 use crate::time::Time;
 use std::time::Duration;
 
-/// A database from an earlier release has no list watermarks. Reading then starts this long before its newest
-/// history entry.
+/// A database from an earlier release does not record how far the provider's lists have been read. Reading
+/// then starts this long before the newest entry in any payment's history.
 const UNKNOWN_READING: Duration = Duration::from_secs(24 * 3600);
 
 /// The progress of reading one of the provider's lists.
@@ -29,8 +30,8 @@ pub(crate) fn newest_step(connection: &mut Connection) -> Result<Option<Time>, D
     connection.value("SELECT MAX(happened_at) FROM attempt", &[])
 }
 
-/// Creates any missing watermark rows. They start from the checkout sessions' row, which covered all lists
-/// before schema 6.
+/// Creates a watermark row for each of the provider's lists that has none. A new row copies the watermark of
+/// the checkout sessions, because that one row covered all lists before version 6 of the database schema.
 pub(crate) fn prepare(connection: &mut Connection, provider: &str, now: Time) -> Result<(), DatabaseError> {
     let until = match load(connection, provider)? {
         Some(pages) => pages.until,

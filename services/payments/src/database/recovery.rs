@@ -3,8 +3,8 @@
 use super::{Connection, DatabaseError};
 use crate::time::Time;
 
-/// These statements keep the failure count, so work that fails for a reason other than the outage is still
-/// dead-lettered eventually.
+/// SQL that makes all work that is backing off due at time `$1`. It keeps the failure count, so work that
+/// fails for a reason other than the outage is still dead-lettered eventually.
 const GO_ON: [&str; 4] = [
     "UPDATE payment_event SET due_at = $1 WHERE due_at > $1 AND failures > 0 AND stopped IS NULL",
     "UPDATE pay_out SET due_at = $1 WHERE due_at > $1 AND failures > 0 AND stopped IS NULL",

@@ -123,7 +123,7 @@ struct Booking<'a> {
 }
 
 impl Booking<'_> {
-    /// Identifies the refund among the causes of a debt.
+    /// The key under which a debtor's record tracks the debt that this refund caused.
     fn cause(&self) -> String {
         format!("refund/{}/{}", self.checkout.id, self.refund.name)
     }
@@ -225,8 +225,8 @@ fn to_be_sent(entry: LedgerEntry<'_>) -> LedgerEntry<'_> {
     }
 }
 
-/// Parks the money of failed refunds that cannot go back to a seller in the held account, and raises a
-/// mismatch for finance.
+/// Handles failed refunds whose money cannot go back to a seller: parks the money in `payments-held`, and
+/// raises a mismatch for the finance team.
 fn book_unclaimed(
     connection: &mut Connection,
     checkout: &Checkout,

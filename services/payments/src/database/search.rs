@@ -238,7 +238,8 @@ pub fn ledger_entries(connection: &mut Connection, id: &str) -> Result<Vec<Ledge
     rows.iter().map(entry_of).collect()
 }
 
-/// The transfers of an account since a time that belong to no checkout and whose ids contain `id`.
+/// Finds the ledger entries of `account` whose entry id contains `id`, such as those of one pay-out. Entries
+/// that belong to a checkout are left out, as are debits and credits booked before `since`.
 ///
 /// # Errors
 /// The query fails.
@@ -303,8 +304,9 @@ pub enum WaitsFor {
 /// A slow payment: its checkout id, when it began waiting, and what it waits for.
 pub type Waiting = (String, Time, WaitsFor);
 
-/// Finds payments that began waiting before a cutoff. There is one cutoff each for the wallet, a checkout
-/// session and the buyer's bank.
+/// Finds payments that have been waiting too long. The three times are cutoffs for payments that wait for the
+/// wallet, for the provider to open a checkout session, and for the buyer's bank. A payment is listed if it
+/// began waiting before its cutoff.
 ///
 /// # Errors
 /// A database operation failed.

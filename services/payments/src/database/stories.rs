@@ -11,7 +11,8 @@ const KEPT_TEXT: usize = 2000;
 /// The type of a history entry. Code must branch on this, never on the entry's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fact {
-    /// An internal step that contacts no other party. Older rows use this for every request.
+    /// An internal step that contacts no other party. Rows written by older releases use this for every
+    /// request.
     Request,
     /// A shop sent a request.
     ShopAsked,
@@ -19,7 +20,8 @@ pub enum Fact {
     AskedProvider,
     /// A request was sent to the wallet.
     AskedWallet,
-    /// A neutral result. Older rows use this for every response except the provider's.
+    /// A result that is neither a success nor a failure, such as the outcome of a lookup. Rows written by
+    /// older releases use this for every response except the provider's.
     Answer,
     /// The wallet executed the request.
     Done,
@@ -136,9 +138,9 @@ pub fn keep_webhook(
     Ok(added > 0)
 }
 
-/// The deferred webhooks stored under the key `checkout`. Session events wait under their checkout id until
-/// the checkout is known. Refund events wait under the provider's payment id until the checkout's orders are
-/// final.
+/// Loads the webhooks that could not be applied yet and were stored under the key `checkout`. An event about
+/// a checkout session is stored under its checkout id, and waits until that checkout exists. An event about a
+/// refund is stored under the provider's payment id, and waits until the checkout's orders are final.
 ///
 /// # Errors
 /// A database operation failed.

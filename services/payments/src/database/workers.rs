@@ -80,7 +80,7 @@ impl Database {
             let result = connection.map_err(E::from).and_then(work);
             let is_good = result.is_ok();
             let reply: Reply = Box::new(move |committed| {
-                // The caller may have gone.
+                // Ignore a failed send: the caller may have stopped waiting for the result.
                 let _ = sender.send(result.and_then(|value| committed.map(|()| value).map_err(E::from)));
             });
             (is_good, reply)

@@ -19,19 +19,21 @@ pub struct Debtor {
     pub account: String,
     /// The currency.
     pub currency: Currency,
-    /// The outstanding debt; zero or less when fully paid. It can be negative after a database restore, until
-    /// the provider has reported the lost disputes again.
+    /// The outstanding debt; zero or less when fully paid. It can be negative after a database restore, if
+    /// the wallet has collected money for disputes that the database lost. It stays so until the provider
+    /// reports those disputes again.
     pub owed: Amount,
     /// When the account went into debt.
     pub since: Time,
     /// The number of collection transfers attempted. The next transfer's id is derived from this count.
     pub collections: u32,
-    /// The sum of all write-offs, including reversed ones. It never falls, because ids are derived from it.
+    /// The sum of all write-offs, including reversed ones. It never decreases, because the transfer id of
+    /// each write-off is derived from it and must be unique.
     pub written_off: Amount,
     /// The disputes and refunds behind the debt and the write-offs.
     pub shortfalls: Shortfalls,
-    /// A requested write-off: the amount, and a note with its author and reason. It is applied only when the
-    /// next collection completes, because one may be in flight.
+    /// A requested write-off: the amount, and a note with its author and reason. It is applied only after the
+    /// next collection attempt, because a collection that is already in flight may still reduce the debt.
     pub write_off: Option<(Amount, String)>,
     /// The due time, backoff and dead-letter state.
     pub progress: Progress,
@@ -89,14 +91,16 @@ impl Debtor {
         self.increase(amount, now);
     }
 
-    /// Reverses the write-off of money that has come back to the account, so that the next collection takes
-    /// that money. Returns the amount that is owed again.
+    /// Handles money that came back to the account from a won dispute or failed refund. If the debt from that
+    /// dispute or refund was written off, it is owed again, so that the next collection takes the money.
+    /// Returns the amount that is owed again.
     pub(crate) fn recover(&mut self, returned: Returned<'_>, now: Time) -> Amount {
         let recovered = self.shortfalls.recover(returned);
         if !recovered.is_zero() {
             self.increase(recovered, now);
         }
-        // A collection in flight may have missed the money, so a pending write-off must not cover it.
+        // A requested write-off is applied after the next collection, which may already be in flight and miss
+        // the returned money. Reduce the write-off, so that it does not forgive debt that this money can pay.
         if let Some((wanted, _)) = &mut self.write_off {
             *wanted = (self.owed - returned.amount).min(*wanted).max(Amount::ZERO);
         }
@@ -133,7 +137,7 @@ impl Debtor {
         is_due.then(|| Collect { transaction_id: self.collection_id() })
     }
 
-    /// The id of the next transfer.
+    /// The id of the transfer for the next collection attempt.
     #[must_use]
     pub fn collection_id(&self) -> String {
         uuid_of(&["collect-debt", &self.account, self.currency.code(), &self.collections.to_string()])

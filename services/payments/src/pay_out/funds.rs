@@ -1,7 +1,7 @@
 //! Handles pay-outs that wait for funds at the provider.
 //!
-//! New money stays pending there for days. The provider also keeps separate source balances for some payment
-//! methods, and draws on one only if the request names it.
+//! Money from new payments stays pending at the provider for days. The provider also keeps separate balances
+//! for some payment methods (source balances), and pays from one of those only if the request names it.
 
 use super::PayOut;
 use crate::money::Amount;
@@ -19,15 +19,16 @@ pub struct Funds {
     pub source: Option<String>,
     /// What can be paid out now.
     pub available: Amount,
-    /// What is going to be available.
+    /// Money that the provider has received but not yet made available for pay-outs.
     pub pending: Amount,
 }
 
 impl PayOut {
     pub(super) fn lack_funds(&mut self, now: Time, reason: String) {
         self.sending.spend_key(true);
-        // Retry immediately only the first time. Back off after that, so that a balance that looks sufficient
-        // but is not cannot cause a busy loop.
+        // The provider rejected the pay-out for lack of funds. The first time, check its balances and retry
+        // immediately. Back off after that, so that a balance that looks sufficient but is not cannot cause a
+        // busy loop.
         if self.sending.key == 0 {
             self.progress.proceed(now);
         } else {

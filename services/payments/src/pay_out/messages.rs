@@ -71,21 +71,22 @@ pub enum Action {
     Post,
     /// Void the hold, which makes the money available again.
     Release,
-    /// Transfer the money back into the wallet.
+    /// Credit the money back to the seller's account, because the pay-out failed after its hold was posted.
     Return {
         /// The id of the transfer.
         transaction_id: String,
     },
     /// Look for the pay-out at the provider by our reference.
     Find,
-    /// Ask the provider which of its source balances has the money.
+    /// Fetch our balances at the provider, which keeps one per type of payment method, to find one that
+    /// covers the pay-out.
     AskBalance,
     /// Send the pay-out to the provider.
     Send {
         /// The counter from which the idempotency key is derived.
         key: u32,
     },
-    /// List the transfer's reversals.
+    /// List the reversals that the provider has recorded for this pay-out.
     ListReversals,
     /// Take money back from the connected account.
     SendReversal {
@@ -129,7 +130,7 @@ pub struct PayOutReport {
     pub amount: Amount,
     /// The currency.
     pub currency: Currency,
-    /// How much of it was reversed.
+    /// How much of the pay-out was reversed.
     pub reversed: Amount,
     /// Where the money goes.
     pub destination: String,
@@ -154,7 +155,8 @@ pub enum Input {
     Unknown,
     /// The provider refuses to pay, or the pay-out policy no longer allows the send.
     SendRefused(String),
-    /// A planned send was not made, because its checks could not be completed. It cannot have moved money.
+    /// The pay-out was due to be sent to the provider, but was not, because the checks that precede the
+    /// request could not be completed. This attempt cannot have moved money.
     NotSent {
         /// The retry state just after the send was planned, which identifies the attempt.
         planned: Sending,
@@ -173,9 +175,10 @@ pub enum Input {
     Reversals(Vec<ReversalReport>),
     /// The provider has made a reversal.
     Reversed(ReversalReport),
-    /// The provider refuses the reversal with this name.
+    /// The provider permanently rejected a reversal. Carries the reversal's name and the reason.
     ReversalRefused(String, String),
-    /// The provider has stored an error under the idempotency key of the reversal with this name.
+    /// The provider cached an error under a reversal's idempotency key, so a retry needs a new key. Carries
+    /// the reversal's name and the error.
     ReversalKeySpent(String, String),
     /// The money of the reversal with this name is in the wallet.
     ReversalCredited(String),

@@ -76,10 +76,11 @@ pub struct PayOut {
     pub sending: Sending,
     /// Set when the balance at the provider was too low. The balance is then checked before the next attempt.
     pub awaits_funds: bool,
-    /// The provider's source balance to pay from. It changes only after the idempotency key is spent, so one
-    /// key never covers two different requests.
+    /// Which of our balances at the provider to pay from, or `None` for the default. It changes only after
+    /// the provider has cached an error under the current idempotency key. The next request then uses a new
+    /// key, so one key never covers two different requests.
     pub source: Option<String>,
-    /// How much of it the provider reports as reversed.
+    /// How much of the pay-out the provider reports as reversed.
     pub reversed: Amount,
     /// Money that is taken back from the connected account.
     pub reversals: Vec<Reversal>,
@@ -307,11 +308,14 @@ impl PayOut {
             Input::Balance(funds) if self.provider == ProviderState::Unsent && self.awaits_funds => {
                 self.handle_balance(now, funds.as_deref());
             }
-            // The pay-out was given up in the meantime, or another process has already sent it.
+            // This insufficient-funds error is stale: the pay-out was given up in the meantime, or another
+            // process has sent it. Only record that the attempt had no effect.
             Input::LacksFunds(_) => self.sending.spend_key(true),
             Input::Balance(_) => {}
             Input::NotSent { planned, reason, wait } => {
-                // A duplicate of this input must not also cancel an earlier attempt whose outcome is unknown.
+                // The planned request was never sent, so stop counting it as in flight, but only if the retry
+                // state is unchanged since it was planned. Otherwise a duplicate of this input could discount
+                // an earlier request whose outcome is still unknown.
                 if self.sending == planned {
                     self.sending.rejected();
                 }

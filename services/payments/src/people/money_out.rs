@@ -19,7 +19,8 @@ use std::fmt::Write as _;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-/// The longest name and reason that the exchange's log takes.
+/// The maximum lengths of the operator's name and reason, which the exchange's log stores with each operator
+/// command.
 const LONGEST_NAME: usize = 16;
 const LONGEST_REASON: usize = 32;
 

@@ -131,11 +131,12 @@ pub struct Event {
     pub checkout: Option<String>,
     /// The input for that checkout's state machine.
     pub input: Option<Input>,
-    /// The reported object, if the event is not routed by checkout id.
+    /// The pay-out, dispute, refund or connected account that the event reports. `None` for events about
+    /// checkout sessions, which use `checkout` and `input` instead.
     pub report: Option<Report>,
 }
 
-/// An object in a provider event that is not routed by checkout id.
+/// The object that a provider event reports, for events other than those about checkout sessions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Report {
     /// A pay-out.

@@ -48,8 +48,8 @@ const LATE_EVENTS: [&str; 10] = [
 #[derive(Clone)]
 pub struct Stripe {
     webhook_secrets: Vec<String>,
-    /// Distinguishes this installation's objects and idempotency keys from those of other programs with the
-    /// same account.
+    /// This installation's id. It is added to the metadata of the objects that we create and to our
+    /// idempotency keys, to tell them from those of other programs that use the same Stripe account.
     mark: String,
     links: Links,
     /// Whether the API key is for live mode or test mode. `None` if its prefix is not recognized.
@@ -127,8 +127,8 @@ impl Stripe {
         Self { webhook_secrets, mark, links, is_live }
     }
 
-    /// Builds a request that creates an object tagged with this installation's mark. The request is
-    /// idempotent on `key`.
+    /// Builds a request that creates an object with this installation's id (`mark`) in its metadata. The
+    /// request is idempotent on `key`.
     fn create(&self, path: String, key: &str, form: &str) -> Request {
         let mark = encode([(&*format!("metadata[{MARK}]"), self.mark.as_str())]);
         let mut request = Request { is_harmless: false, ..post(path, format!("{form}&{mark}")) };
@@ -136,8 +136,8 @@ impl Stripe {
         request
     }
 
-    /// Whether an object has this installation's mark. `None` if it has no mark, like those of schema 4 or
-    /// older.
+    /// Whether the installation id in a Stripe object's metadata is ours. `None` if the object has no such
+    /// id, as is the case for objects that we created under version 4 or older of the database schema.
     fn is_marked(&self, value: &Value) -> Option<bool> {
         metadata(value, MARK).map(|mark| mark == self.mark)
     }
@@ -249,7 +249,8 @@ impl Provider for Stripe {
 
     fn read_event(&self, body: &[u8]) -> Result<Event, WebhookError> {
         let event: Value = serde_json::from_slice(body).map_err(|_| WebhookError::Malformed)?;
-        // A live Connect endpoint also receives the test events of connected accounts.
+        // Reject events whose mode (live or test) differs from the API key's. They do occur: Stripe sends
+        // connected accounts' test events to a live Connect endpoint too.
         if self.is_live.zip(event["livemode"].as_bool()).is_some_and(|(key, event)| key != event) {
             return Err(WebhookError::OtherMode);
         }

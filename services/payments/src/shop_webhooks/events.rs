@@ -145,8 +145,9 @@ fn add(
     insert(connection, &checkout.id, None, kind, &[&checkout.id, order, cause], &data, now)
 }
 
-/// Queues an event, deduplicated by `kind` and `cause`. `subject` is the key of the history that it belongs
-/// to. `caller` is the recipient, and defaults to the checkout's caller.
+/// Queues a webhook event for a shop. Its id is derived from `kind` and `cause`, so a duplicate is ignored.
+/// `subject` is what the event is about: a checkout id, or a key such as `pay-out/ID`. `caller` is the shop
+/// to notify, and defaults to the one that created the checkout.
 fn insert(
     connection: &mut Connection,
     subject: &str,
@@ -359,8 +360,8 @@ pub fn deliveries(
     rows.iter().map(delivery).collect()
 }
 
-/// Schedules an event for redelivery, even if it was already delivered. Returns the event's history key, or
-/// `None` if there is no such delivery.
+/// Schedules an event for redelivery, even if it was already delivered. Returns what the event is about (a
+/// checkout id, or a key such as `pay-out/ID`), or `None` if there is no such delivery.
 ///
 /// # Errors
 /// A database operation failed.

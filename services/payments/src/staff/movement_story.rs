@@ -182,7 +182,7 @@ pub(super) async fn show(
     Ok(visitor.page(&format!("{} {}", section(kind).name, movement.id), "", &html))
 }
 
-/// Resends a stopped pay-out or dispute, or gives it up.
+/// Resumes or abandons a dead-lettered pay-out or dispute.
 pub(super) async fn decide(
     pages: Pages,
     visitor: Visitor,

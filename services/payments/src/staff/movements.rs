@@ -19,7 +19,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use axum::routing::{get, post};
 
-/// The section of the site for one kind of movement.
+/// The section of the staff pages for pay-outs, refunds or disputes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Section {
     /// The singular display name, such as "Refund".
@@ -50,7 +50,7 @@ pub(super) fn router() -> Router<Pages> {
         let path = section(kind).path;
         let list = move |State(pages), visitor, RawQuery(query)| list(pages, visitor, kind, query);
         let file = move |State(pages), visitor, RawQuery(query)| file(pages, visitor, kind, query);
-        // The key of a refund has two segments.
+        // A refund is identified by two path segments, because refunds are numbered within their checkout.
         let key = if kind == Kind::Refund { "{checkout}/{number}" } else { "{id}" };
         let show = move |State(pages), visitor, Path::<Vec<String>>(key)| {
             movement_story::show(pages, visitor, kind, key.join("/"))
@@ -72,7 +72,7 @@ pub(super) fn router() -> Router<Pages> {
     router
 }
 
-/// The path of a movement's page.
+/// The path of the detail page of a pay-out, refund or dispute.
 pub(super) fn path(movement: &Movement) -> String {
     let key: Vec<String> = movement.key.split('/').map(encode).collect();
     format!("{}/{}", section(movement.kind).path, key.join("/"))
@@ -83,12 +83,13 @@ pub(super) fn link(movement: &Movement) -> String {
     format!("<a{class} href=\"{}\">{}</a>", path(movement), text(&movement.id))
 }
 
-/// Whether the member may see the movement: the member is unrestricted, or may see one of its sellers.
+/// Whether a staff member may see a pay-out, refund or dispute. A member who is restricted to certain sellers
+/// may see it only if it involves one of them.
 pub(super) fn is_seen(member: &Member, movement: &Movement) -> bool {
     member.sellers.is_empty() || movement.accounts.iter().any(|account| member.sees(account))
 }
 
-/// Whether the member may see all of the movement's sellers.
+/// Whether a staff member may see every seller involved in a pay-out, refund or dispute.
 pub(super) fn is_whole(member: &Member, movement: &Movement) -> bool {
     movement.accounts.iter().all(|account| member.sees(account))
 }
@@ -103,7 +104,8 @@ pub(super) fn reason_for(member: &Member, movement: &Movement, reason: String) -
     }
 }
 
-/// Renders the full amount, or only the share of the member's sellers if others are involved.
+/// Renders the amount of a pay-out, refund or dispute. If it also involves sellers that the staff member may
+/// not see, only the shares of the visible sellers are summed.
 pub(super) fn amount(member: &Member, movement: &Movement) -> String {
     if is_whole(member, movement) {
         return movement.amount.map_or("all of it".to_owned(), |amount| money(amount, movement.currency));
@@ -167,7 +169,8 @@ fn table_of<'a>(kind: Kind, found: impl Iterator<Item = &'a Movement>, member: &
     table(&columns, &found.map(row).collect::<Vec<_>>())
 }
 
-/// Renders a heading and a table per kind, with only the movements that the member may see.
+/// Renders one table each for the pay-outs, refunds and disputes in `found`, leaving out those that the staff
+/// member may not see.
 pub(super) fn tables(found: &[Movement], member: &Member) -> String {
     let of_kind = |kind: Kind| {
         let mut own =
@@ -189,7 +192,8 @@ pub(super) fn with_id(connection: &mut Connection, search: &Search) -> Result<Ve
     Ok(found)
 }
 
-/// Builds a movement search from the query. Unlike a payment search, it has no default start date.
+/// Builds a search for pay-outs, refunds or disputes from the query parameters. Unlike a payment search, it
+/// has no default start date.
 fn search_in(query: &Form, member: &Member, now: Time) -> Result<Search, String> {
     let search = search_of(query, member, now)?;
     Ok(Search { from: search.from.filter(|_| !field(query, "from").is_empty()), ..search })

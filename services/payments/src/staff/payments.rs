@@ -15,7 +15,8 @@ pub(super) const PAGE: u32 = 50;
 const RECENT: Duration = Duration::from_secs(90 * 24 * 3600);
 /// The number of recent payments sampled to estimate the usual time to credit a seller.
 const SAMPLE: u32 = 1000;
-/// The lower bound on the usual time to credit a seller. A shorter wait is never listed as slow.
+/// A payment is listed as slow if crediting its seller takes longer than usual. This is the minimum for that
+/// threshold, so a shorter wait is never listed.
 const LEAST_USUAL: Duration = Duration::from_secs(5);
 /// A payment is slow if its checkout session has not opened within `PAGE_TIME`, or the buyer's bank has not
 /// paid within `BANK_TIME`.

@@ -96,7 +96,7 @@ pub(super) async fn resend_debt(
     Ok(redirect("/stopped"))
 }
 
-/// Carries out a decision about a payment that the visitor may see.
+/// Resumes or abandons a payment, after checking that the logged-in staff member may see it.
 async fn decide(
     pages: &Pages,
     visitor: &Visitor,

@@ -19,7 +19,7 @@ fn parameters(query: &Form) -> Parameters {
     Parameters { currency, from, until, after, ..Parameters::default() }
 }
 
-/// The account of a query, if the visitor may see it.
+/// The account named in the query parameters, if the logged-in staff member may see it.
 fn account(query: &Form, visitor: &Visitor) -> Result<String, Failure> {
     match field(query, "account") {
         account if visitor.member.sees(account) => Ok(account.to_owned()),

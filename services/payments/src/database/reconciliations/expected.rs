@@ -82,7 +82,8 @@ pub fn entries(connection: &mut Connection, since: Time) -> Result<Vec<Entry>, D
 }
 
 /// Adds one entry per checkout session, because the provider charges once for all orders. Charges stored
-/// before schema 5 have no payment id and are matched by checkout.
+/// before version 5 of the database schema lack the provider's payment id, so they are linked to sessions by
+/// their checkout id.
 fn charges(
     connection: &mut Connection,
     since: Time,
@@ -124,8 +125,9 @@ fn charges(
     )
 }
 
-/// Adds two entries per refund: the refund, and the return of its money in case it fails. A dashboard refund
-/// is stored as one row per order, and those rows are summed under the first.
+/// Adds two entries per refund: the refund, and the return of its money in case it fails. A refund made in
+/// the provider's dashboard is stored as one row per order. Those rows are summed and treated as one refund,
+/// with the first row's number.
 fn refunds(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(), DatabaseError> {
     let sql = "SELECT r.checkout_id, r.refund_number, r.refund_state, r.provider_token, r.created_at, s.provider_payment,
                (SELECT string_agg(charge_id, ' ') FROM charge_attempt c WHERE c.provider_payment = s.provider_payment AND c.is_accepted) AS charges,
@@ -158,7 +160,8 @@ fn refunds(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<()
                 in_balance: None,
                 date: row.get::<Time>("created_at")?.date(),
                 references: ids_in(row, &["checkout_id", "provider_token", "provider_payment", "charges"])?,
-                // The provider takes the money when it accepts the refund.
+                // Expect the refund in the statements as soon as it has the provider's id, because the
+                // provider takes the money when it accepts the refund.
                 state: state(is_set(row, "settled_at")?, is_set(row, "provider_token")?),
             };
             let returned = Entry {
@@ -245,8 +248,8 @@ fn dispute_entry(dispute: &str, position: u32) -> String {
     }
 }
 
-/// An entry for each known transaction of a dispute, and a pending one for the next, whose amount is not
-/// known.
+/// Adds an entry for each known balance transaction of a dispute. Also adds a pending entry without an
+/// amount, which stands for a further transaction that a statement may show before we learn of it.
 fn disputes(connection: &mut Connection, add: &mut dyn FnMut(Entry)) -> Result<(), DatabaseError> {
     let sql = "SELECT d.dispute_id, COALESCE(t.position, 0) AS number, d.amount, d.currency, d.created_at, d.provider_payment, d.checkout_id, d.fee,
                t.balance_amount, t.balance_currency, t.returned,

@@ -16,7 +16,9 @@ use jiff::civil::Date;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A line that staff have closed is still rematched against files that begin up to this many days after it.
+/// After staff close the mismatch of an unmatched statement line, reconciliation still tries to match that
+/// line. It is loaded as long as the files being reconciled begin at most this many days after the line's
+/// date.
 const CLOSED_LINE_DAYS: i32 = 60;
 
 /// Loads the history needed to reconcile `files`.
@@ -29,8 +31,9 @@ pub fn history(connection: &mut Connection, files: &Files) -> Result<History, Da
     Ok(History {
         lines: lines(connection, files, &statements)?,
         statements,
-        // Read the mismatches before the open lines. A mismatch that staff close between the two reads then
-        // appears open in both.
+        // These reads are not in one transaction, so read the mismatches before the unmatched statement
+        // lines. If staff close a mismatch between the two reads, this reconciliation then still treats it as
+        // open.
         mismatches: mismatches(connection)?,
         open_lines: open(connection, since.unwrap_or(Date::MAX))?,
         pay_outs: pay_outs(connection)?,
@@ -102,7 +105,8 @@ fn lines(
         ));
         Ok(())
     };
-    // With an array, PostgreSQL uses the index even before it has statistics of the table.
+    // The PostgreSQL variant uses `= ANY (ARRAY(...))` instead of `IN`, so that the planner uses the index
+    // even before it has statistics for the table.
     let by_id = if connection.is_sqlite() {
         "SELECT line_id, occurrences, is_itemized, account_day, file_created, fee FROM counted_line
          WHERE line_id IN (SELECT value FROM json_each($1))"

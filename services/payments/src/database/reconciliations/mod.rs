@@ -78,11 +78,11 @@ fn for_each_row(
     }
 }
 
-/// Runs one transaction of a long series. On SQLite it then pauses, because other writers poll for the lock
-/// instead of queueing and would otherwise starve.
+/// Runs one of a reconciliation's many short transactions. On SQLite it then pauses, because other writers
+/// poll for the lock instead of queueing and would otherwise starve.
 ///
-/// A step updates many rows, so it can still deadlock with another bulk update. PostgreSQL then lets the
-/// other transaction finish, and this one is repeated a few times before the reconciliation fails.
+/// Such a transaction updates many rows, so it can deadlock with another bulk update. PostgreSQL then lets
+/// the other transaction finish, and this one is repeated a few times before the reconciliation fails.
 fn in_turn<T>(
     connection: &mut Connection,
     mut work: impl FnMut(&mut Connection) -> Result<T, DatabaseError>,
@@ -140,8 +140,9 @@ impl Run {
         id: String,
         ask: AskProvider<'_>,
     ) -> Result<Self, DatabaseError> {
-        // Read the number first. Any reconciliation that commits afterwards takes this run's number, so this
-        // run cannot commit results based on stale reads.
+        // Read the last reconciliation's number before anything else. This run commits by claiming the next
+        // number. If another reconciliation commits in the meantime, it takes that number, so this run cannot
+        // commit results based on stale reads.
         let last =
             connection.value("SELECT MAX(reconciliation_number) FROM reconciliation", &[])?.unwrap_or(0);
         while in_turn(connection, convert_old_lines)? {}
@@ -243,8 +244,8 @@ pub fn complete(connection: &mut Connection, ask: AskProvider<'_>) -> Result<(),
     Ok(())
 }
 
-/// Copies one batch of lines that were read before schema 5 to `counted_line`. Returns `false` if none were
-/// left.
+/// Migrates one batch of statement lines from `statement_line`, the table used before version 5 of the
+/// database schema, to `counted_line`. Returns `false` if none were left.
 fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError> {
     let old = connection.query(
         "UPDATE statement_line SET is_copied = TRUE WHERE line_identity IN
@@ -253,8 +254,9 @@ fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError>
     )?;
     let id = |row: &Row| Ok([LineId::of(&row.get::<String>("line_identity")?).to_string()]);
     let ids = old.iter().map(id).collect::<Result<Vec<_>, DatabaseError>>()?;
-    // Mark old lines as itemized. Their pay-outs may have reached the bank long ago, and must not be expected
-    // again.
+    // Set `is_itemized`, which says that a line has already been added to the total of the provider's pay-out
+    // that includes it. The pay-outs of these old lines may have reached the bank long ago, and must not be
+    // expected there again.
     let sql = over_rows!(
         "INSERT INTO counted_line (line_id, occurrences, is_itemized) SELECT value->>0, 1, TRUE FROM",
         "WHERE TRUE ON CONFLICT DO NOTHING"
@@ -263,7 +265,7 @@ fn convert_old_lines(connection: &mut Connection) -> Result<bool, DatabaseError>
     Ok(!old.is_empty())
 }
 
-/// When the provider's movements were last reconciled.
+/// When the provider's transactions, from a statement file or its API, were last reconciled.
 ///
 /// # Errors
 /// A database operation failed.

@@ -1,4 +1,5 @@
-//! The changes of a reconciliation as steps. A step is a JSON array of rows, which one SQL statement applies.
+//! Splits the database changes of a reconciliation into redo-log steps, and applies them. A step is a JSON
+//! array of rows, which one SQL statement applies.
 
 use super::{AskProvider, BATCH, Dialects, open_lines};
 use crate::database::{Connection, DatabaseError};
@@ -9,8 +10,9 @@ use crate::statement::continuity::Summary;
 use crate::time::Time;
 use serde::Serialize;
 
-/// The batch size of `ask_provider` steps. Each entry locks a checkout, pay-out or dispute. A transaction that
-/// locked several could deadlock with the executor, which takes them in another order.
+/// The number of entries per `ask_provider` step, which schedules a query to the provider about each entry.
+/// Doing so locks the entry's checkout, pay-out or dispute. A transaction that locked several could deadlock
+/// with the executor, which locks them in a different order.
 const ASK_BATCH: u32 = 1;
 
 /// A batch of changes that is applied in one short transaction.

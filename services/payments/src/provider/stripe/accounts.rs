@@ -84,7 +84,8 @@ pub(super) fn answer(stripe: &Stripe, action: AccountAction<'_>, response: &Repl
             AccountAnswer::Gone
         }
         Error::Refused => AccountAnswer::Refused(reason(response)),
-        // The platform or its key lacks a permission, which the message names.
+        // Our Stripe account or API key lacks a permission. Report a rejection, because Stripe's message
+        // names the permission.
         _ if response.status == 403 && error.is_object() => AccountAnswer::Refused(reason(response)),
         _ => AccountAnswer::Unanswered(reason(response)),
     })

@@ -47,9 +47,9 @@ fn movements(dispute: &Value) -> Option<Vec<Movement>> {
     Some(all)
 }
 
-/// Converts balance transactions into cumulative returned amounts in the payment's currency. The initial
-/// withdrawal corresponds to `disputed`, which fixes the exchange rate. Sellers therefore get back the same
-/// fraction that the provider returned.
+/// For each of a dispute's balance transactions, computes how much Stripe has returned so far, in the
+/// payment's currency. The transactions may be in another currency, so the result is a proportion: if Stripe
+/// has returned half of its initial withdrawal, the sellers get back half of `disputed`.
 fn transactions(movements: &[Movement], disputed: Amount, currency: Currency) -> Vec<Transaction> {
     let of = |(position, movement): (usize, &Movement)| {
         let (first, later) = (&movements[0], &movements[1..=position]);

@@ -108,7 +108,8 @@ fn funds(balance: &Value, currency: Currency) -> Option<Vec<Funds>> {
     let of = |state: &str| balance[state].as_array()?.iter().find(|part| currency_of(part) == Some(currency));
     let (available, pending) =
         (of("available").unwrap_or(&Value::Null), of("pending").unwrap_or(&Value::Null));
-    // Stripe omits balances that it does not have. Reading too little only delays the pay-out.
+    // Treat a missing or unreadable amount as zero, since Stripe omits balances that it does not have.
+    // Underestimating a balance is safe, because it only delays the pay-out.
     let amount = |part: &Value, name: &str| amount_in(part, name, currency).unwrap_or_default();
     let has_money = |source: &&str| {
         [available, pending].iter().any(|part| !amount(&part["source_types"], source).is_zero())
@@ -132,7 +133,8 @@ fn funds(balance: &Value, currency: Currency) -> Option<Vec<Funds>> {
 /// Interprets the body of a successful response to `action`.
 fn read(stripe: &Stripe, pay_out: &PayOut, action: &Action, body: &Value) -> Option<Answer<Input>> {
     let own = |item: &Value| report(stripe, item).filter(|report| report.id == pay_out.id);
-    // A lookup matches before it parses. An unreadable pay-out would otherwise count as absent, and be resent.
+    // In a lookup, find our pay-out by its metadata first, and only then parse it. If we searched only the
+    // objects that parse, an unreadable pay-out would count as absent and be sent again.
     let is_wanted = |item: &&Value| {
         metadata(item, "pay_out_id") == Some(pay_out.id.as_str()) && stripe.is_marked(item) != Some(false)
     };
@@ -165,7 +167,8 @@ pub(super) fn answer(stripe: &Stripe, pay_out: &PayOut, action: &Action, respons
         (Action::Send { .. }, Error::Refused) => Input::SendRefused(reason),
         (Action::Send { .. }, Error::KeySpent { had_no_effect: true }) => Input::LacksFunds(reason),
         (Action::Send { .. }, Error::KeySpent { .. }) => Input::KeySpent(reason),
-        // A restricted API key may not be allowed to read the balance.
+        // A restricted API key may not be allowed to read the balance. Report it as unknown, so that the
+        // pay-out is retried without the balance check.
         (Action::AskBalance, error) if error == Error::Refused || response.status == 403 => {
             Input::Balance(None)
         }

@@ -69,7 +69,9 @@ pub(super) fn answer(action: &Action, response: &Reply) -> Option<Answer> {
             (Error::Passing, _) => return None,
         },
         (Action::FindRefund { number, payment, reference, token }, Some(body)) => {
-            // Match before parsing. An unreadable refund would otherwise count as absent, and be resent.
+            // Find our refund in the list by its id or reference first, and only then parse it. If we
+            // searched only the objects that parse, an unreadable refund would count as absent and be sent
+            // again.
             let is_it = |found: &&Value| match token {
                 Some(token) => text(found, "id") == Some(token.as_str()),
                 None => metadata(found, "refund_key") == Some(reference.as_str()),

@@ -34,7 +34,8 @@ pub(super) fn report(stripe: &Stripe, value: &Value) -> Option<SessionReport> {
     };
     let amount =
         currency_of(value).and_then(|currency| Some((amount_in(value, "amount_total", currency)?, currency)));
-    // A report without an amount counts as paying the checkout's total, which an unreadable one must not.
+    // Reject a session whose amount is present but unreadable. Reporting it without an amount would be
+    // unsafe, because a paid session without an amount is assumed to cover the checkout's total.
     if amount.is_none() && !value["amount_total"].is_null() {
         return None;
     }
@@ -101,7 +102,8 @@ pub(super) fn answer(stripe: &Stripe, checkout: &str, action: &Action, response:
         let page = report(stripe, &body).filter(|_| checkout_of(&body) == Some(checkout))?;
         let is_still_open =
             matches!(action, Action::ExpireSession { .. }) && page.state == SessionState::Open;
-        // This is the response to our own request, so the session is ours even without a mark.
+        // This is the response to our own request, so the session is ours even if its metadata lacks this
+        // installation's id.
         return (!is_still_open)
             .then_some(Answer::Input(Input::Session(SessionReport { is_own: true, ..page })));
     }

@@ -1,5 +1,6 @@
-//! Deduplicates statement lines so that each movement is counted once, even if files overlap or are imported
-//! again. Also finds the lines that a bank's correction withdraws, and creates the postings for fees.
+//! Deduplicates statement lines so that each movement of money is counted once, even if files overlap or are
+//! imported again. Also finds the lines that a bank retracts (withdraws) by sending a corrected statement,
+//! and creates the postings for fees.
 
 use super::history::{LineId, LineKey, LineRecord, OpenLine, Origin, Revisable};
 use super::{Map, Outcome, Posting, ReadStatement, Reading, Settings};
@@ -66,7 +67,8 @@ impl Files {
         ids
     }
 
-    /// The days that these statements correct or delete: see [`Revisable::day`].
+    /// The days for which these statements correct or delete a bank's earlier data. Each is returned as a
+    /// hash of the account and the day, as stored in [`Revisable::day`].
     pub fn corrected_days(&self) -> impl Iterator<Item = LineId> {
         let corrections = self.0.iter().filter(|prepared| prepared.summary.replaces);
         corrections.map(|prepared| day_id(&prepared.summary))
@@ -92,8 +94,9 @@ fn identity(statement: &Statement, line: &Line) -> String {
     }
 }
 
-/// Whether this line can legitimately occur only once in its statement, making a second one a duplicate.
-/// Where balances or control totals cover the lines, identical lines are separate movements.
+/// Whether this line can legitimately occur only once in its statement, making a second one a duplicate. If a
+/// statement has balances or control totals that its lines must add up to, identical lines are separate
+/// transactions.
 fn is_unique(statement: &Statement, line: &Line) -> bool {
     line.id.is_some()
         && match statement.format {
@@ -109,8 +112,8 @@ fn day_id(summary: &Summary) -> LineId {
     LineId::of(&format!("{} {} {}", summary.account, summary.currency, summary.last))
 }
 
-/// The id under which an Adyen line was stored before database schema 5. Unlike the current id, it does not
-/// include the batch.
+/// The id under which an Adyen line was stored before version 5 of the database schema. Unlike the current
+/// id, it does not include the batch.
 fn old_adyen_id(line: &Line) -> Option<LineId> {
     line.id.as_ref().map(|id| LineId::of(&format!("Adyen {id}")))
 }
@@ -139,15 +142,17 @@ pub(super) struct Counted<'a> {
     pub(super) statements: Vec<Summary>,
     pub(super) earlier_statements: usize,
     pub(super) fresh: Vec<OpenLine<'a>>,
-    /// Provider lines that were imported before. They are kept because this report may have extra columns
-    /// that help to match them.
+    /// Lines of a provider's report that an earlier file already contained. They are not counted again, but
+    /// the new copy may have extra columns that help to match the stored line.
     pub(super) repeated: Vec<(LineKey, &'a Line)>,
     /// Lines that occur more than once in a file although they should be unique.
     pub(super) duplicates: Vec<(Arc<Origin>, &'a Line)>,
-    /// Lines that are attributed to a pay-out for the first time.
+    /// Lines for which a report says, for the first time, which of the provider's pay-outs to our bank
+    /// includes them.
     pub(super) itemized: Vec<(Currency, &'a Line)>,
     pub(super) withdrawn: BTreeSet<LineKey>,
-    /// Corrections of statements that were stored before schema 5, whose lines cannot be withdrawn.
+    /// Bank corrections that cannot be applied automatically. The statements that they correct were stored
+    /// before version 5 of the database schema, without the data needed to undo their lines.
     pub(super) unapplied_corrections: Vec<Summary>,
     pub(super) records: Vec<(LineId, LineRecord)>,
 }
@@ -157,7 +162,8 @@ struct Counter<'a, 's> {
     settings: &'s Settings,
     records: Map<LineId, LineRecord>,
     changed: Vec<LineId>,
-    /// The ids of the stored lines that a bank correction could withdraw, grouped by account and day.
+    /// The ids of the stored lines that a bank could retract by sending a corrected statement, grouped by
+    /// account and day.
     days: BTreeMap<LineId, Vec<LineId>>,
     corrections: Corrections,
     old_batches: OldBatches,
@@ -171,7 +177,8 @@ pub(super) fn count<'a>(
 ) -> Counted<'a> {
     let mut keys: BTreeSet<String> = earlier.iter().map(|summary| summary.key.clone()).collect();
     let is_new = |Prepared { summary, digest, .. }: &Prepared| {
-        // Also look up the bare digest, which was a BAI2 statement's key before database schema 5.
+        // A statement is new if its key is unknown. Before version 5 of the database schema, a BAI2 statement
+        // was stored under its content digest alone, so look that up too.
         (summary.replaces || !keys.contains(digest)) && keys.insert(summary.key.clone())
     };
     let are_new: Vec<bool> = files.0.iter().map(is_new).collect();
@@ -294,8 +301,9 @@ impl<'a> Counter<'a, '_> {
         if equal.peek().is_none() {
             return false;
         }
-        // If the shared lines sum to zero, overlapping statements look consecutive by their balances, so rely
-        // on their dates instead.
+        // Overlap is normally detected from the opening and closing balances. But if the lines that both
+        // statements contain sum to zero, the balances make them look consecutive, so rely on their dates
+        // instead.
         let makes_zero = equal.map(|(line, _)| line.net).sum::<Amount>().is_zero();
         self.counted.statements.iter().rev().any(|known| {
             (known.currency, &known.account) == (summary.currency, &summary.account)
@@ -304,8 +312,8 @@ impl<'a> Counter<'a, '_> {
         })
     }
 
-    /// Applies a bank's correction: withdraws the day's stored lines that it no longer contains, and returns
-    /// their total fees.
+    /// Applies a bank's corrected statement for a day. Stored lines of that day that the correction lacks are
+    /// marked as withdrawn. Returns the total of the fees that were booked for them.
     fn withdraw(&mut self, Prepared { summary, ids, .. }: &Prepared) -> Amount {
         let is_old =
             |known: &Summary| known.counted.is_none() && known.account_day() == summary.account_day();

@@ -13,8 +13,9 @@ const SHORTEST_WORD: usize = 6;
 /// The maximum number of entries examined per reference. Without a limit, a very common reference would make
 /// matching quadratic.
 const MAX_CANDIDATES: usize = 32;
-/// Prefixes of Stripe ids that identify a movement. A movement has at most one id of each kind, so differing
-/// ids rule out a match.
+/// Prefixes of Stripe's ids for payments, charges, refunds, transfers and reversals. A transaction has at
+/// most one id with each prefix, so a line and a ledger entry with different ids of the same prefix cannot
+/// match.
 const EXCLUSIVE_PREFIXES: [&str; 7] = ["pi_", "ch_", "py_", "re_", "pyr_", "tr_", "trr_"];
 
 /// An index of ledger entries by reference, which also tracks the entries already matched to a line.
@@ -23,8 +24,9 @@ pub(super) struct Ledger<'a> {
     /// The indexes of the entries with each reference. Lists longer than `MAX_CANDIDATES` are sorted by
     /// amount.
     by_reference: Map<String, Vec<usize>>,
-    /// For a very common reference and an amount, how many leading entries are already matched, so that later
-    /// searches can skip them.
+    /// Speeds up searches for a reference that very many entries share. For each such reference and amount,
+    /// this counts the already matched entries at the front of its sorted list, so that later searches can
+    /// skip them.
     skipped: Map<(String, Amount), usize>,
     is_claimed: Vec<bool>,
 }
@@ -73,8 +75,9 @@ fn amount_for(open: &OpenLine<'_>, entry: &Entry) -> Option<Amount> {
         return Some(in_file.0);
     }
     match entry.in_balance {
-        // Compare in the provider's balance currency. The line's original amount is unusable here, because
-        // reports repeat a dispute's full amount on each of its transactions.
+        // The entry (a dispute's transaction) also records its amount in the currency of our balance at the
+        // provider, so compare that with the line. The line's amount before conversion is unusable, because
+        // reports repeat the full disputed amount on every transaction of a dispute.
         Some(reported) => (reported == in_file).then_some(entry.amount),
         None => {
             open.line.original.filter(|(_, original)| *original == entry.currency).map(|(amount, _)| amount)
@@ -145,7 +148,8 @@ impl<'a> Ledger<'a> {
 
     fn can_be(&self, line: &Line, candidate: Candidate) -> bool {
         let entry = &self.entries[candidate.index];
-        // An adjustment of a dispute can have any of these categories.
+        // Only a dispute's entries have `in_balance`. The provider may report a dispute's transaction under
+        // any of these three kinds, so accept each of them.
         let is_adjustment = entry.in_balance.is_some()
             && matches!(line.kind, LineKind::Chargeback | LineKind::ReversedChargeback | LineKind::Other);
         (is_adjustment || fits(line.kind, entry.kind)) && !contradicts(line, entry)

@@ -30,8 +30,9 @@ pub(super) struct Findings {
     /// The last ordinal used to tell identical mismatches apart, keyed by the id of the first one.
     ordinals: Map<String, u32>,
     explained: BTreeSet<String>,
-    /// The mismatch ids of the gaps that still exist. Gaps at `old_statements`, which predate database schema
-    /// 5, cannot be recomputed and so are never closed automatically.
+    /// The mismatch ids of the gaps between statements that still exist. Any other gap is closed
+    /// automatically, unless it was reported at one of `old_statements`. Those were stored before version 5
+    /// of the database schema, so their gaps cannot be recomputed.
     gaps: BTreeSet<String>,
     old_statements: BTreeSet<String>,
     /// The ids of booked ledger entries that no statement contains.
@@ -147,8 +148,9 @@ impl Findings {
         name
     }
 
-    /// Updates a line's existing mismatch with the latest diagnosis. If its id or its need for review
-    /// changes, a new mismatch supersedes the old one.
+    /// Updates the existing mismatch of a statement line with the latest diagnosis. If the new diagnosis
+    /// gives the mismatch a different id, or changes whether it needs manual review, the old mismatch is
+    /// closed and a new one is raised.
     pub(super) fn update(&mut self, before: &MismatchName, mismatch: Mismatch) -> MismatchName {
         let now = mismatch.clone().with_ordinal(before.ordinal);
         let is_same = now.id() == before.id;
@@ -171,8 +173,9 @@ impl Findings {
         before.clone()
     }
 
-    /// Closes a mismatch if it is open. An explanation is recorded even if a person has already closed it, so
-    /// that a now redundant manual booking can be detected.
+    /// Closes a mismatch if it is open. If a person has already closed it, this still records that a
+    /// statement has explained it. Any manual booking that they made for it is then redundant, and can be
+    /// reported.
     pub(super) fn resolve(&mut self, id: &str, resolution: Resolution) {
         let Some(state) = self.states.get_mut(id) else { return };
         let is_news = resolution == Resolution::Explained && self.explained.insert(id.to_owned());
@@ -227,7 +230,8 @@ impl Findings {
         }
     }
 
-    /// Whether the mismatch reported a gap, or an entry missing from the statements, that no longer exists.
+    /// Whether the cause of a mismatch has disappeared: the gap between statements has been filled, or the
+    /// ledger entry is not missing from the statements any more.
     fn is_gone(&self, id: &str, mismatch: &Mismatch) -> bool {
         match (mismatch.class, &mismatch.known) {
             (Class::Gap, _) => !self.gaps.contains(id) && !self.old_statements.contains(&mismatch.statement),

@@ -36,7 +36,7 @@ pub struct History {
 pub struct Changes<'a> {
     /// New statements.
     pub statements: Vec<Summary>,
-    /// New and changed records.
+    /// The new and changed deduplication records of statement lines.
     pub lines: Vec<(LineId, LineRecord)>,
     /// New and changed open lines.
     pub open_lines: Vec<OpenLine<'a>>,
@@ -44,7 +44,7 @@ pub struct Changes<'a> {
     pub finished_lines: Vec<LineKey>,
     /// New and changed pay-outs.
     pub pay_outs: Vec<PayOut>,
-    /// Entries that a line has settled.
+    /// The ledger entries that this reconciliation matched to a statement line.
     pub settled: Vec<&'a Entry>,
     /// The ids of resolved mismatches, each with the reason.
     pub resolutions: Vec<(String, Resolution)>,
@@ -104,16 +104,18 @@ impl fmt::Display for LineKey {
 pub struct LineRecord {
     /// How many identical lines have been counted as separate movements.
     pub count: u32,
-    /// Whether the line's amount has been added to its pay-out's itemized total.
+    /// Some reports say which of the provider's pay-outs to our bank includes a line. This is set once the
+    /// line's amount has been added to that pay-out's total, so that it is added only once.
     pub is_itemized: bool,
-    /// The data needed to reverse the line, if its format allows the bank to withdraw it.
+    /// The data needed to undo the line. Present only if the statement's format lets the bank retract lines
+    /// in a later correction.
     pub revisable: Option<Box<Revisable>>,
 }
 
-/// A line that a later correction can withdraw.
+/// The data needed to undo a statement line if the bank later retracts it in a corrected statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Revisable {
-    /// The hash of its account and day.
+    /// The hash of the line's account and day, by which a correction for that day finds the line.
     pub day: LineId,
     /// For each identical line, the creation time of the newest file that contains it.
     pub created: Vec<String>,
@@ -146,12 +148,12 @@ pub struct OpenLine<'a> {
     pub origin: Arc<Origin>,
     /// Its content.
     pub line: Cow<'a, Line>,
-    /// The mismatch raised for this line. A carried balance has none while its counterpart's batch has not
-    /// been imported.
+    /// The mismatch raised for this line. A line that carries a balance between two settlement batches has
+    /// none until the other batch has been imported.
     pub mismatch: Option<MismatchName>,
-    /// Whether it was booked as the arrival of a pay-out.
+    /// Whether this bank line has been booked as the arrival of one of the provider's pay-outs.
     pub is_booked: bool,
-    /// Whether a reconciliation has seen that a person closed the mismatch.
+    /// Whether a person had closed the line's mismatch when a reconciliation last processed the line.
     pub is_closed: bool,
 }
 
@@ -183,20 +185,23 @@ pub struct PayOut {
     pub is_finished: bool,
     /// The bank statement line matched as this pay-out's arrival, and its amount.
     pub arrival: Option<(LineKey, Amount)>,
-    /// Whether a person has accepted that the bank received another amount.
+    /// Whether the bank received a different amount than the provider paid out, and a person has accepted
+    /// that by closing the mismatch.
     pub is_accepted: bool,
     /// Whether the ledger has already booked this pay-out from one of its accounts. If so, its arrival needs
     /// no posting.
     pub is_in_ledger: bool,
-    /// How many times the bank has withdrawn a line that was matched as this pay-out's arrival.
+    /// How many times a bank's correction has retracted the statement line that was matched as this pay-out's
+    /// arrival.
     pub withdrawals: u32,
     /// The id of the mismatch raised for this pay-out, if any.
     pub mismatch: Option<String>,
 }
 
 impl PayOut {
-    /// The amount that the bank should receive. The stated amount takes precedence, because the imported
-    /// reports may contain only some of the itemized lines.
+    /// The amount that the bank should receive. This is the amount on the pay-out's own report line, if that
+    /// has been imported. The sum of the lines attributed to the pay-out is only a fallback, because the
+    /// imported reports may lack some of them.
     #[must_use]
     pub fn amount(&self) -> Amount {
         self.stated.unwrap_or(self.itemized)

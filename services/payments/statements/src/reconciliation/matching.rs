@@ -96,8 +96,9 @@ impl<'a> Matcher<'a, '_> {
         }
     }
 
-    /// Prepares the stored open lines for matching. Lines that the bank has withdrawn are undone, and the
-    /// rest gain any extra references or original amounts from their copies in the new files.
+    /// Prepares the lines that earlier reconciliations left unmatched for another attempt. A line that the
+    /// bank has since retracted is undone. If a new file contains a copy of a line, the line gains any extra
+    /// references or pre-conversion amount from that copy.
     fn reopen(&mut self, stored: Vec<OpenLine<'static>>, counted: &Counted<'a>) -> Vec<Option<Item<'a>>> {
         let mut items = Vec::with_capacity(stored.len());
         for mut open in stored {
@@ -146,13 +147,14 @@ impl<'a> Matcher<'a, '_> {
         let line = &*open.line;
         let needs_entry = match line.kind {
             LineKind::Fee => false,
-            // A reserve does not change what the provider owes, so match it only if the ledger has an entry
-            // for it.
+            // Money that the provider moves into or out of a reserve is still owed to us, so the line needs
+            // no booking. Match it only if the ledger has an entry for it.
             LineKind::Reserve => self.ledger.knows(line),
             LineKind::PayOut => {
                 let is_in_ledger = self.ledger.knows(line);
-                // Track the pay-out until it reaches the bank, unless the ledger has it and also records bank
-                // movements. Its arrival is then a ledger entry of its own.
+                // Track the pay-out, so that its arrival can be found in the bank's statements. That is
+                // unnecessary if the ledger has the pay-out and also records bank transactions, because the
+                // arrival then has a ledger entry of its own.
                 if !(is_in_ledger && self.settings.has_bank_entries) {
                     self.pay_outs.add_stated(&open, is_in_ledger);
                 }
@@ -226,7 +228,8 @@ impl<'a> Matcher<'a, '_> {
 
     fn find_pay_out(&mut self, mut item: Item<'a>, evidence: Evidence) -> Option<Item<'a>> {
         let open = &mut item.open;
-        // If a person has closed the line's mismatch, do not newly match it to a pay-out on weak evidence.
+        // A match on only the amount or only the provider's name is a guess. Do not guess for a line whose
+        // mismatch a person has closed, unless it is already booked as a pay-out's arrival.
         let is_guess = matches!(evidence, Evidence::Amount | Evidence::Provider);
         if open.origin.format.is_of_provider() || (is_guess && open.is_closed && !open.is_booked) {
             return Some(item);
@@ -289,7 +292,8 @@ impl<'a> Matcher<'a, '_> {
         None
     }
 
-    /// Reports a line that nothing explains.
+    /// Handles a statement line that no rule has matched. Normally this raises or updates its mismatch, and
+    /// keeps the line for the next reconciliation.
     fn leave_open(&mut self, mut item: Item<'a>) {
         if item.open.is_booked {
             let explanation = "it is booked as a pay-out, but no report of the provider has it: read the report with its pay-outs";
@@ -389,8 +393,8 @@ impl<'a> Matcher<'a, '_> {
                 continue;
             }
             let due = date.saturating_add(self.settings.grace_days.days());
-            // A pay-out from a ledger account is never overdue, because it may go to a bank whose statements
-            // we do not import.
+            // A pay-out that the ledger itself has booked is never reported as overdue, because it may go to
+            // a bank whose statements we do not import.
             let is_late = !pay_out.is_in_ledger
                 && self.coverage.last_bank_day(pay_out.currency).is_some_and(|last| due < last);
             if reported.is_some() || !(differs || is_late) {

@@ -25,7 +25,7 @@ pub enum Class {
     UnknownRefund,
     /// A chargeback that the ledger does not know.
     UnknownChargeback,
-    /// The bank received another amount than the provider paid out, or nothing.
+    /// The bank received a different amount than the provider paid out, or received nothing.
     PayOutDiffers,
     /// Statements are missing between two files.
     Gap,
@@ -99,7 +99,7 @@ pub struct Mismatch {
     pub class: Class,
     /// How the mismatch is to be handled.
     pub disposition: Disposition,
-    /// The account and the statement.
+    /// The statement in which the mismatch was found, identified by its account and its name.
     pub statement: String,
     /// The line of the file.
     pub line: Option<usize>,

@@ -63,8 +63,8 @@ pub struct Entry {
     pub currency: Currency,
     /// The fee, if it is known.
     pub fee: Option<Amount>,
-    /// The amount and currency as booked to the balance at the provider, if the provider reported them with
-    /// the entry.
+    /// The amount and currency by which our balance at the provider changed, if the provider reported them.
+    /// They differ from `amount` and `currency` if the provider converted the money.
     pub in_balance: Option<(Amount, Currency)>,
     /// The day.
     pub date: Date,
@@ -127,7 +127,8 @@ pub struct Settings {
     pub fees: String,
     /// The account for money at the bank.
     pub bank: String,
-    /// The account that takes one currency and gives another when the provider converts a payment.
+    /// The foreign exchange account. When the provider converts a payment to another currency, this account
+    /// is the counterparty in both currencies.
     pub conversions: String,
 }
 
@@ -199,8 +200,8 @@ impl Outcome {
     pub fn followed_by(mut self, mut next: Self) -> Self {
         self.statements.append(&mut next.statements);
         self.postings.append(&mut next.postings);
-        // Keep only the corrected mismatches, because `next` repeats those that are still open or still
-        // awaiting the provider.
+        // Of the earlier outcome's mismatches, keep only those that were corrected automatically. Any that
+        // are still open or awaiting the provider also appear in `next`.
         self.mismatches.retain(|mismatch| mismatch.disposition == Disposition::Corrected);
         Self {
             lines: self.lines + next.lines,

@@ -42,8 +42,9 @@ pub(super) fn find<'a>(lines: impl Iterator<Item = (usize, &'a OpenLine<'a>)>) -
             other.line.gross() == -gross
                 && (open.line.kind != LineKind::CarriedBalance || are_neighbours(other, open))
         };
-        // Looking back four lines is enough: this batch and the previous one each have at most two balances,
-        // one brought forward and one carried forward.
+        // Search only the last four unpaired lines with this subject and amount. That is enough even for
+        // carried balances: this batch and the previous one each have at most two, one brought forward and
+        // one carried forward.
         match others.iter().rev().take(4).position(cancels) {
             Some(from_end) => paired.extend([others.remove(others.len() - 1 - from_end).0, index]),
             None => others.push((index, open)),
@@ -67,7 +68,8 @@ fn are_neighbours(earlier: &OpenLine<'_>, later: &OpenLine<'_>) -> bool {
     })
 }
 
-/// Whether a carried balance's counterpart may be in a batch that has not been imported.
+/// A balance that is carried between two settlement batches has a line in each. Returns whether the line that
+/// offsets `open` may be in a neighbouring batch that has not been imported yet.
 pub(super) fn may_follow(open: &OpenLine<'_>, coverage: &Coverage) -> bool {
     let Some(number) = open.origin.number else { return true };
     let lacks =

@@ -13,8 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How many days a bank line may precede its pay-out, since the bank may be in another time zone.
 const EARLY_DAYS: i32 = 1;
-/// How many days after a pay-out a bank line still matches it, given the provider's name and the exact
-/// amount.
+/// The maximum number of days between a pay-out and its arrival, for a bank line that names the provider and
+/// has the pay-out's exact amount.
 pub(super) const LATE_DAYS: i32 = 45;
 /// The maximum number of pay-outs examined per lookup. Without a limit, matching would be quadratic.
 const MAX_CANDIDATES: usize = 32;
@@ -86,8 +86,9 @@ impl PayOut {
         let (amount, date) = (open.line.gross(), self.date.to_string());
         let (line, withdrawals) = (open.key.to_string(), self.withdrawals.to_string());
         let mut cause = vec!["pay-out", &self.id, self.currency.code(), &date];
-        // After an inexact match or a withdrawal, several lines may be matched to this pay-out in turn. Give
-        // each posting its own id.
+        // If the bank line's amount differs from the pay-out's, or the bank has retracted an earlier arrival,
+        // more than one line may be booked for this pay-out over time. Include the line in the id, so that
+        // each posting is distinct.
         if amount != self.amount() || self.withdrawals > 0 {
             cause.extend([&*line, &withdrawals]);
         }
@@ -149,8 +150,8 @@ impl PayOuts {
         }
     }
 
-    /// Returns pay-outs to transit if the bank has withdrawn their arrival lines, and builds the reversing
-    /// postings.
+    /// Handles the `lines` that a bank has retracted in a correction. A pay-out whose arrival was one of them
+    /// is marked as in transit again. Returns the postings that reverse those arrivals.
     pub(super) fn withdraw(&mut self, lines: &BTreeSet<LineKey>, settings: &Settings) -> Vec<Posting> {
         let mut postings = Vec::new();
         for pay_out in &mut self.all {

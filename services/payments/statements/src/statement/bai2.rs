@@ -79,7 +79,7 @@ fn for_each_record(
 #[derive(Default)]
 struct Reader {
     statements: Vec<Statement>,
-    /// When the file was made: see [`Revision::created`].
+    /// The file's creation date, time and number, as a sortable string: see [`Revision::created`].
     created: String,
     group: Option<Group>,
     account: Option<Account>,
@@ -92,7 +92,8 @@ struct Group {
     status: GroupStatus,
 }
 
-/// What a group does to the data that the bank has reported earlier for its accounts and day.
+/// The status in a BAI2 group header (record 02). It says whether the group adds to, deletes or replaces what
+/// the bank reported earlier for the same accounts and day.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum GroupStatus {
     Update,
@@ -166,7 +167,8 @@ impl Reader {
                 }
                 let mut statement = account.statement;
                 if self.group.as_ref().is_some_and(|group| group.status == GroupStatus::Deletion) {
-                    // Some banks repeat the deleted data in a deletion, so discard it.
+                    // This group deletes the day's earlier data. Some banks repeat that data in the group, so
+                    // discard its balances and lines.
                     (statement.opening, statement.closing) = (None, None);
                     statement.lines.clear();
                 }
@@ -240,7 +242,9 @@ fn skip_availability<'a>(
         "V" => 2,
         "S" => 3,
         "D" => {
-            // BAI2 lets a bank omit a field. A wrong count would shift the amounts and references after it.
+            // Funds type `D` is followed by a count and that many pairs of fields. BAI2 lets a bank leave the
+            // count empty, which means zero. Reject an unreadable count, because skipping the wrong number of
+            // fields would misread the amounts and references that follow.
             let count = fields.next().filter(|count| !count.is_empty()).unwrap_or("0");
             let wrong = |_| record.error(format!("{count:?} is not a number of availability distributions"));
             count.parse::<usize>().map_err(wrong)?.saturating_mul(2)

@@ -27,7 +27,8 @@ pub trait Application: Sync {
     /// Calls `engine::run_machine` with the application's state machine.
     fn run_engine(&self, started: &Started) -> anyhow::Result<()>;
 
-    /// Runs a node of a role outside the core until it is asked to stop.
+    /// Runs a node that only follows the cluster's output, such as a web node, publisher or reporter, until
+    /// it is asked to stop.
     fn run_follower(&self, started: &Started) -> anyhow::Result<()>;
 
     /// The executable that runs the application's nodes or, for the exchange, the directory of its binaries.

@@ -27,7 +27,8 @@ use wire::Nanos;
 /// `LONGEST_DELAY`, and resets once the node has run for that long.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const LONGEST_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// Nodes that have not ended so long after the request are left behind.
+/// How long a graceful shutdown may take. If some nodes are still running after this time, the process exits
+/// without waiting for them.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
 
 /// The order in which roles are stopped. Gateways go first among the core roles, so that clients are logged
@@ -116,7 +117,8 @@ fn run_role(application: &'static dyn Application, started: &Started) -> anyhow:
     }
 }
 
-/// Whether nodes of this role run as a duty cycle and can therefore share a thread.
+/// Whether nodes of this role are driven by a polling loop (a duty cycle), so that several can share one
+/// thread.
 const fn has_duty_cycle(role: Role) -> bool {
     matches!(role, Role::Sequencer | Role::Engine | Role::Logger | Role::Gateway | Role::Supervisor)
 }
@@ -315,7 +317,8 @@ impl HostProcess {
         self.events.recv_timeout(Duration::from_nanos(deadline.since(self.clock.now()).0)).ok()
     }
 
-    /// Opens a node in a thread of its own, since that may take long. Then it works in its shared thread.
+    /// Starts a node. Opening it can be slow, so that happens on a new thread. Once open, a node with a duty
+    /// cycle moves to the thread that it shares with other nodes.
     fn start_node(&mut self, name: &str) -> anyhow::Result<()> {
         let Some(node) = self.nodes.get_mut(name) else { return Ok(()) };
         if node.began != Nanos(0) {
@@ -511,7 +514,7 @@ impl Opening {
         let (node, order) = (entry.name.clone(), cycle_order(entry.role));
         let started = node::args::prepare(configuration, entry, clock, shutdown.clone())?;
         probe.watch(&started);
-        // This cannot fail, since each run of a node is opened only once.
+        // Setting the `OnceLock` cannot fail, because every start or restart of a node gets a new one.
         let _ = metrics.set(started.metrics.clone());
         let Some(service) = open_service(application, &started) else {
             return run_role(application, &started).map(Some);

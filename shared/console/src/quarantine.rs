@@ -13,8 +13,8 @@ use std::net::Ipv4Addr;
 use watch::monitor::ClusterMonitor;
 use wire::{Nanos, NodeId, Outbound, Position, Seq};
 
-/// How long to collect status reports before showing the command, so that every node has reported several
-/// times.
+/// How long to collect status reports before showing the operator the command at which the engines have
+/// halted, so that every node has reported several times.
 const RECEIVE_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
 
 /// The options of the command.
@@ -62,8 +62,9 @@ impl QuarantineMonitor {
         self.list.iter().flatten().find(|known| known.position.seq == seq)
     }
 
-    /// Finds a logger that has events beyond the halted engine's last one. That means that another engine has
-    /// executed this command or a later one, so it is not safe to skip.
+    /// Looks for a logger that has events beyond the last event of the halted `engine`. If there is one,
+    /// another engine has already executed the command at which this engine halted, or a later one, so it is
+    /// not safe to skip that command.
     fn find_later_event(&self, engine: NodeId) -> Option<(NodeId, Outbound)> {
         let Some(Detail::Engine { outbound: before, .. }) =
             self.monitor.board.status(engine).map(|status| &status.detail)
@@ -159,7 +160,7 @@ fn no_stopped_engine(state: &QuarantineMonitor, args: &QuarantineArgs) -> anyhow
     anyhow::anyhow!("{what}; nothing was changed")
 }
 
-/// Sends the instruction until the supervisors have decided.
+/// Retransmits the instruction to skip the command at `position` until the supervisors accept or reject it.
 pub fn submit(
     client: &mut InstructionClient,
     position: Position,

@@ -103,7 +103,8 @@ impl RecoveryMonitor {
         })
     }
 
-    /// The incarnation in which a logger runs, if it has reported one.
+    /// The incarnation that a logger reports in its status, if it has sent one. A logger starts a new
+    /// incarnation when it may have lost frames that it had acknowledged.
     fn running_incarnation(&self, logger: NodeId) -> Option<Incarnation> {
         match self.monitor.board.status(logger)?.detail {
             Detail::Logger { incarnation, .. } => Some(incarnation),
@@ -111,8 +112,9 @@ impl RecoveryMonitor {
         }
     }
 
-    /// The logger's running incarnation, if it is older than its voting one. This indicates an outdated data
-    /// directory.
+    /// Detects a logger that was started on an outdated data directory. Such a logger reports an older
+    /// incarnation number than the one under which it is registered as a voter. Returns that older number, or
+    /// `None` if this is not the case.
     fn earlier_incarnation(&self, logger: NodeId, short: &QuorumLoss) -> Option<Incarnation> {
         let votes = short.voters.incarnation_of(logger)?;
         self.running_incarnation(logger).filter(|runs| *runs != Incarnation(0) && *runs < votes)
@@ -292,7 +294,7 @@ fn check_that_votes_are_gone(monitor: &ClusterMonitor, short: &QuorumLoss) -> an
     Ok(())
 }
 
-/// The last position of the most up-to-date surviving log, which recovery would adopt.
+/// The last position of the most up-to-date surviving log. A recovery would continue from there.
 fn best_log_end(short: &QuorumLoss) -> Option<Position> {
     short.present.iter().map(|survivor| survivor.last).max_by_key(|last| (last.epoch, last.seq))
 }
@@ -366,15 +368,15 @@ fn report_no_recovery(
     Ok(())
 }
 
-/// Retransmits the recovery instruction until an epoch based on it has started.
+/// Retransmits the operator's instruction to accept the loss until the supervisors have started a new epoch.
 pub fn submit(
     client: &mut InstructionClient,
     recovery: &RecoveryOrder,
     signed: &SignedInstruction,
     out: &mut impl std::io::Write,
 ) -> anyhow::Result<()> {
-    // Check again that the quorum is really lost, since a second operator may be approving this up to a day
-    // later.
+    // Check again that the quorum is really lost. This function also runs when a second operator approves the
+    // instruction, which can be up to a day after it was written.
     let (mut short, until) = (None, client.monitor.now().saturating_add(Nanos::SECOND));
     while short.is_none() && client.monitor.now() < until {
         client.receive("the supervisors", &mut |message| {

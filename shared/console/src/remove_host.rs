@@ -26,7 +26,8 @@ fn may_vote(node: &&NodeEntry) -> bool {
 }
 
 impl RemoveHostArgs {
-    /// Asks for a confirmation, removes one voter after the other, and changes the file.
+    /// Asks for confirmation, removes the hosts' loggers and supervisors from the voting membership one at a
+    /// time, and then updates the configuration file.
     pub fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
         let mut client = InstructionClient::open(schema, &self.target)?;
         let (configuration, mut out) = (client.configuration().clone(), launcher::stdout());
@@ -81,8 +82,8 @@ impl RemoveHostArgs {
     }
 }
 
-/// Returns the current voters, after checking that every running supervisor's release can read a removal
-/// record.
+/// Returns the current voters, after checking that every running supervisor is of a release that supports
+/// removing voters.
 fn known_voters(client: &mut InstructionClient) -> anyhow::Result<Voters> {
     let until = client.monitor.now().saturating_add(wire::Nanos::SECOND);
     while client.monitor.now() < until || client.monitor.board.voters().is_none() {

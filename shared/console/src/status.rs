@@ -221,7 +221,8 @@ pub struct EventsArgs {
     seconds: Option<u64>,
 }
 
-/// Prints the earlier decisions that the supervisors still know, then each event as it happens.
+/// Prints the past decisions (such as elections) that the supervisors still remember, and then each cluster
+/// event as it happens.
 pub fn events(schema: &'static dyn Schema, args: &EventsArgs) -> anyhow::Result<()> {
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let mut monitor = ClusterMonitor::open(Configuration::load_for(schema, &args.config)?, args.interface)?;

@@ -63,8 +63,8 @@ pub fn parse_scaled(text: &[u8], decimals: u8) -> Result<i64, DecimalError> {
     Ok(if negative { -value } else { value })
 }
 
-/// Whether the text is a FIX float of any size and precision, so that [`parse_scaled`] does not return
-/// [`DecimalError::Junk`].
+/// Whether the text has the syntax of a FIX float, whatever its size and precision. For such a text,
+/// [`parse_scaled`] never returns [`DecimalError::Junk`].
 #[inline]
 pub fn is_decimal(text: &[u8]) -> bool {
     let digits = text.strip_prefix(b"-").unwrap_or(text);

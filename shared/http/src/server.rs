@@ -61,8 +61,8 @@ impl ConnectionCounts {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Counts a connection from this address, unless there are too many. It is counted until the result is
-    /// dropped.
+    /// Counts a new connection from this address, and returns a guard that keeps it counted until dropped.
+    /// Returns `None` if the address already has `most` connections.
     fn count(self: &Arc<Self>, address: IpAddr, most: usize) -> Option<CountedConnection> {
         let mut counts = self.lock();
         let count = counts.entry(address).or_default();

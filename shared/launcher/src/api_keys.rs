@@ -14,7 +14,7 @@ pub struct ApiKey {
     pub token: String,
 }
 
-/// An entry of a file.
+/// An entry in a web node's API key file.
 #[derive(serde::Deserialize)]
 struct Entry {
     #[serde(flatten)]

@@ -17,8 +17,9 @@ use wire::{Nanos, NodeId};
 
 /// Startup fails if the cluster is not ready and no node has made progress for this long.
 const START_TIMEOUT: Nanos = Nanos(20 * Nanos::SECOND.0);
-/// Before a node's first status, using this much CPU time counts as progress: the node is reading its log or
-/// allocating memory.
+/// Startup times out only if no node makes progress. A node that has not sent its first status yet counts as
+/// making progress each time it uses this many more milliseconds of CPU time, since it is then reading its
+/// log or allocating memory.
 const PROGRESS_MS: u64 = 100;
 /// Gateways are not ready until an engine has replayed the log, so startup keeps waiting each time an engine
 /// executes this many more frames. The step is large so that an idle sequencer's ticks cannot keep a stuck
@@ -69,8 +70,8 @@ pub struct LocalCluster {
     may_end: BTreeSet<String>,
     /// Extra processes that were deliberately started for nodes that are already running.
     duplicates: Vec<NodeProcess>,
-    /// The last progress reading of each awaited node, keyed by PID and node id. See
-    /// [`LocalCluster::has_progressed`].
+    /// The last value of each starting node's progress counter (such as CPU time used or frames executed),
+    /// keyed by PID and node id. See [`LocalCluster::has_progressed`].
     progress: BTreeMap<(i32, NodeId), u64>,
 }
 
@@ -128,8 +129,8 @@ impl LocalCluster {
         })
     }
 
-    /// Starts a node unless it is already running. It may be, because starting one node of an exited shared
-    /// process starts them all.
+    /// Starts a node, or does nothing if it is already running. That can happen after a process with several
+    /// nodes has exited, because restarting one of its nodes restarts them all.
     pub fn start_node(&mut self, node: &NodeEntry) -> anyhow::Result<()> {
         self.start_node_from(node, None)
     }
@@ -153,7 +154,8 @@ impl LocalCluster {
             );
             return process.start_node(node);
         }
-        // Dropping the killed predecessor waits for it to exit and release its ports and locks.
+        // If an earlier process of this name was killed, drop its handle now. That waits until it has exited
+        // and released its ports and locks.
         self.killed.retain(|killed| killed.name != name);
         let binaries = binaries.unwrap_or(&self.binaries);
         let (config, log) = (&self.configuration.path, log_of_process(&self.configuration, &name));

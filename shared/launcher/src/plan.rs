@@ -88,7 +88,7 @@ pub struct LocalPlan {
     pub drop: Option<String>,
     /// The random seed for dropping datagrams.
     pub fault_seed: u64,
-    /// The core of a node's most important thread (`pin`), by the node's name.
+    /// Pairs of a node's name and the CPU core to which its main thread is pinned (the `pin` setting).
     pub pins: Vec<(String, usize)>,
     /// Further text for the end of the file, such as other sections.
     pub more: String,
@@ -240,7 +240,8 @@ impl LocalPlan {
             writeln!(text, "compact_events = true")?;
         }
         writeln!(text, "\n[streams]")?;
-        // The order gives `sequenced` and `events` the odd addresses that Aeron requires.
+        // The streams get consecutive multicast addresses. They are listed in this order so that `sequenced`
+        // and `events` get odd ones, as Aeron requires.
         for (at, stream) in
             ["sequenced", "status", "events", "acks", "control", "engines"].into_iter().enumerate()
         {
@@ -324,7 +325,8 @@ impl LocalPlan {
     }
 }
 
-/// The section of a relay that ships to a port of this machine. Both sites have the same certificate.
+/// Renders the `[relay]` section for a secondary site that listens on `port` of this machine. Both sites use
+/// the same certificate.
 fn relay_section(port: u16) -> String {
     format!(
         "[relay]\nto = \"127.0.0.1:{port}\"\nname = \"site.example\"\ncertificate = \"site.pem\"\nkey = \"site.key\"\nauthority = \"authority.pem\""

@@ -1,5 +1,5 @@
-//! The directory of a run's files: kept if the user has named one, else removed at the end unless the run
-//! failed.
+//! The directory that holds the files of one run of a local cluster. A directory that the user named is
+//! always kept. A temporary one is removed at the end, unless the run failed.
 
 use anyhow::Context;
 use std::io::Write;

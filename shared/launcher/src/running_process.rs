@@ -29,7 +29,8 @@ pub(crate) struct RunningProcess {
     control: Option<NodeControl>,
 }
 
-/// The pipes of `lockstep node --commands`.
+/// The pipes to a child started with `lockstep node --commands`, which starts, stops and kills individual
+/// nodes on request and reports their exits.
 struct NodeControl {
     commands: ChildStdin,
     /// Receives the name and exit code of each node that exits.
@@ -170,8 +171,8 @@ impl RunningProcess {
     }
 
     fn receive_ends(&mut self) -> anyhow::Result<()> {
-        // Check the process before draining its reports, so that nodes that exited before the process keep
-        // their own exit codes.
+        // Read the process's exit status first, and then drain its reports of node exits. That way, a node
+        // that exited before the process did is recorded with its own exit code, not the process's.
         let status = self.process.exit_status()?;
         while let Some((node, code)) = self.control.as_ref().and_then(|control| control.ends.try_recv().ok())
         {

@@ -1,4 +1,5 @@
-//! Gives access to a source's segments and snapshots, whether they are on this disk or still in a bucket.
+//! Gives access to the segments and snapshots of the source of a restore, whether they are on this disk or
+//! still in a bucket.
 
 use archive::SnapshotStore;
 use backup::{Download, FetchError, FetchedFile};
@@ -11,7 +12,7 @@ use wire::Seq;
 /// The number of digits in the name of a segment or a snapshot.
 const NAME_DIGITS: usize = 20;
 
-/// Where the files of a source are.
+/// The location of the files from which a cluster is restored.
 #[derive(Clone, Copy, Debug)]
 pub enum Files<'a> {
     /// All files are below this directory.
@@ -30,7 +31,8 @@ impl<'a> Files<'a> {
         }
     }
 
-    /// Makes sure that a file is on this disk until the result is dropped.
+    /// Downloads the file at `path` if it is still in the bucket, and returns a guard that deletes the local
+    /// copy when dropped. Returns `None` if no download is needed.
     pub(super) fn fetch(self, path: &Path) -> Result<Option<FetchedFile>, FetchError> {
         match self {
             Self::Directory(_) => Ok(None),
@@ -60,9 +62,9 @@ impl<'a> Files<'a> {
             || !self.deferred(directory, ".seg").is_empty()
     }
 
-    /// Scans a whole journal. At most two of its deferred segments are on the disk at a time: each is scanned
-    /// together with its predecessor, so that the scan also verifies that one continues the other. The
-    /// result's counts then cover only the last two.
+    /// Scans a whole journal. Segments that are still in the bucket are downloaded one by one, and at most
+    /// two are kept on disk at a time. Each is scanned together with its predecessor, which verifies that it
+    /// continues that one. In that case, the counts in the result cover only the last two segments.
     pub(super) fn scan(
         self,
         directory: &Path,

@@ -13,9 +13,11 @@ use std::path::{Path, PathBuf};
 use watch::monitor::ClusterMonitor;
 use wire::{Nanos, Position};
 
-/// Every running node sends its status within this time.
+/// How long to listen for status messages before concluding that the cluster is stopped. Every running node
+/// sends one within this time.
 const LISTENING_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
-/// The staging directory. It and the set-aside directories are inside the node's data directory, so that
+/// The name of the directory in which the restored files are built. `SET_ASIDE` is the name prefix of the
+/// directory to which a node's old files are moved. Both are inside the node's data directory, so that
 /// renames stay on one file system.
 const STAGING: &str = "restoring";
 const SET_ASIDE: &str = "before-restore-";

@@ -1,5 +1,5 @@
-//! Builds the files of a logger from a source: its log with the frame that marks the restore, its events and
-//! its snapshots.
+//! Builds a logger's files from a backup or another restore source: the log, the events and the snapshots. A
+//! frame that marks the restore is appended to the log.
 
 use super::source::{self, Source};
 use anyhow::{Context, ensure};
@@ -15,10 +15,11 @@ use std::path::Path;
 use wire::command::{AdoptedHistory, CommitStart, EpochStart};
 use wire::{Epoch, Event, Nanos, Outbound, Position, Seq};
 
-/// 2026-01-01, in seconds since 1970.
+/// 2026-01-01, in seconds since 1970. A restore derives its new epoch number from the seconds elapsed since
+/// then.
 const FENCE_ORIGIN: u64 = 1_767_225_600;
-/// The cap on a clock-derived restore epoch. It leaves a billion epochs before the highest one that a
-/// stream's session name can encode.
+/// The highest epoch number that a restore derives from the clock. It leaves room for a billion more epochs
+/// below the highest number that fits in a stream's MoldUDP64 session name.
 const MAX_FENCE: u64 = 1 << 30;
 
 /// How many of the newest snapshots are restored: one to start from, and one in case that gets damaged.
@@ -95,8 +96,9 @@ impl Builder<'_> {
         self.copy(&log.directory, Stream::Frames, log.before, log.last.seq)
     }
 
-    /// Copies the newest usable snapshots, and also the oldest if it must stand in for the log's first frames.
-    /// Returns them, ascending. The others are not fetched.
+    /// Copies the newest usable snapshots. If the log does not start at frame 1, also copies the oldest
+    /// usable one, which replaces the missing frames. Returns the copied snapshots in ascending order. The
+    /// remaining ones are not downloaded.
     fn copy_snapshots(&self, log: &Journal, replayer: &Replayer) -> anyhow::Result<Vec<SnapshotInfo>> {
         let own = SnapshotStore::open(&self.into.join(SNAPSHOTS))?;
         let mut found = Vec::new();
@@ -117,7 +119,8 @@ impl Builder<'_> {
         Ok(copied)
     }
 
-    /// Copies a snapshot, unless `to` has it already, it is of another history, or an engine could not load it.
+    /// Copies one snapshot into `to`. Returns `None` without copying if `to` already has it, if its position
+    /// is not in `log`, or if an engine could not load it.
     fn copy_snapshot(
         &self,
         from: &SnapshotStore,

@@ -44,7 +44,7 @@ pub struct SourceLog {
 pub struct Source<'a> {
     /// The log that would be restored.
     pub log: SourceLog,
-    /// The last intact frame, which `--until` may leave out.
+    /// The number of the last intact frame in the source. With `--until`, the restored log may end before it.
     pub end: Seq,
     pub(super) files: Files<'a>,
     pub(super) events: Vec<PathBuf>,
@@ -52,7 +52,8 @@ pub struct Source<'a> {
 }
 
 impl<'a> Source<'a> {
-    /// Checks all logs of the cluster below a directory, and chooses the one that a sequencer would adopt.
+    /// Checks all logs of the cluster below a directory, and chooses the most up-to-date one (by epoch, then
+    /// by sequence number), as a new leader would.
     ///
     /// # Errors
     /// There is no log, or `until` lies outside of it.
@@ -156,7 +157,9 @@ impl<'a> Source<'a> {
     }
 }
 
-/// Locates a time in a log. The newest readable snapshot of that log knows when the clock was reset.
+/// Converts `time` into a cut-off that tells which frames of the log to restore. Timestamps alone are not
+/// enough, because an operator may have reset the log's time backwards. The newest readable snapshot records
+/// where that happened.
 fn moment_at(files: Files<'_>, log: &Path, time: Nanos) -> anyhow::Result<Moment> {
     for place in [log.join(SNAPSHOTS), log.with_file_name(SNAPSHOTS)] {
         let store = SnapshotStore::open_read_only(&place);

@@ -6,7 +6,8 @@
 //! - A secret file is rejected if other users of the host can read or modify it.
 //! - Files are reloaded when they change. If the new version is invalid, the previous one stays in effect,
 //!   and `lockstep_reload_failing` raises an alert.
-//! - A reload never opens a cluster that had operators to everyone.
+//! - A cluster without configured operators accepts instructions from anyone. A reload that removes the last
+//!   operator never puts a cluster into that state.
 
 #![forbid(unsafe_code)]
 

@@ -8,7 +8,8 @@ use node::{Configuration, health};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-/// `[[operator]]` and `[operators]`, which are read again when the file changes.
+/// The operators' keys and permissions, from the configuration's `[[operator]]` and `[operators]` sections.
+/// They are reloaded when the file changes.
 #[derive(Clone, Debug)]
 pub struct LiveOperators(Arc<Mutex<Arc<Operators>>>);
 
@@ -23,8 +24,9 @@ impl LiveOperators {
         let (shared, path) = (Arc::downgrade(&operators.0), configuration.path.clone());
         let schema = configuration.schema();
         let mut changes = WatchedFiles::new(vec![path.clone()]);
-        // A node that restarts within its process may get the configuration from the start of that process,
-        // which can list operators who have been removed since.
+        // A node that is restarted inside a running process may be given the configuration that the process
+        // loaded at startup. That can still list operators who have since been removed, so reload now if the
+        // file differs.
         if Operators::listed_in(&path).is_ok_and(|listed| listed != configuration.operators) {
             operators.reload(schema, &path);
         }
@@ -54,8 +56,8 @@ impl LiveOperators {
         Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Applies the file. An invalid file grants nothing, but as long as it can be parsed, it still revokes
-    /// the rights that it no longer lists.
+    /// Reloads the operators from the configuration file. If the file fails validation but its operators can
+    /// still be parsed, rights that it omits are revoked, and no new rights are granted.
     fn reload(&self, schema: &'static dyn Schema, path: &Path) {
         let loaded = Configuration::load_for(schema, path);
         health::current().set_reload_failing("operators", loaded.is_err());
@@ -74,8 +76,9 @@ impl LiveOperators {
     fn replace(&self, mut read: Operators) {
         let current = self.current();
         if read.is_open() && !current.is_open() {
-            // Removing the last operator must not admit everyone, so every command now needs signatures that
-            // no one can give.
+            // A configuration without operators normally accepts instructions from anyone. Removing the last
+            // operator must not have that effect, so require two signatures for every permission. With no
+            // operators left, no one can provide them.
             read.two = OperatorPermission::ALL.to_vec();
         }
         if read != *current {

@@ -1,4 +1,5 @@
-//! What a configuration leaves open to its network. `lockstep init` and `lockstep check` print it.
+//! Finds the security gaps in a configuration, such as unauthenticated or unencrypted listeners. `lockstep
+//! init` and `lockstep check` print them.
 
 use node::Configuration;
 use std::io::{self, Write};
@@ -33,7 +34,8 @@ fn to_the_network(configuration: &Configuration) -> Vec<String> {
         && fix.tls.as_ref().is_some_and(|tls| !tls.client_required);
     let is_service = configuration.schema().name().is_some();
     let words = |exchange: &'static str, service: &'static str| if is_service { service } else { exchange };
-    // A service that knows an authority for its callers admits nobody without a logon, at any address.
+    // Clients must log on if passwords are configured. A custom service (unlike the exchange) also requires a
+    // logon on all of its listeners if a CA for client certificates is configured.
     let requires_logon = fix.credentials.is_some()
         || (is_service && fix.tls.as_ref().is_some_and(|tls| tls.client_ca.is_some()));
     let open = [

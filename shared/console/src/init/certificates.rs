@@ -19,7 +19,8 @@ const AUTHORITY_KEY: &str = "ca-key.pem";
 const CERTIFICATE: &str = "gateways.pem";
 const KEY: &str = "gateways-key.pem";
 
-/// The names of the files beside the configuration, each with who needs it.
+/// The certificate and key files that are written next to the configuration. Each name comes with a
+/// description for the user, which says who needs the file.
 pub(super) const FILES: [(&str, &str); 4] = [
     (CERTIFICATE, "the gateways' certificate, for every host"),
     (KEY, "its key, for every host"),
@@ -42,8 +43,9 @@ pub(super) fn create(configuration: &Configuration) -> anyhow::Result<()> {
     write_public(&beside(CERTIFICATE), &sign(configuration, &key, authority_key)?)
 }
 
-/// Makes the gateways' certificate name all their hosts, and returns a message for the user. A certificate is
-/// replaced only if it is in the place where [`create`] put it, and the authority's key is still here.
+/// Reissues the gateways' shared certificate so that it covers newly added hosts, and returns a message for
+/// the user. A certificate is replaced only if it is in the place where [`create`] put it, and the
+/// authority's key is still here.
 pub(super) fn extend(configuration: &Configuration) -> anyhow::Result<String> {
     let [authority_key, certificate, key] =
         [AUTHORITY_KEY, CERTIFICATE, KEY].map(|name| configuration.path.with_file_name(name));

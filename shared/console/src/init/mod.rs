@@ -125,7 +125,7 @@ pub fn start_command(configuration: &Configuration, process: &str) -> String {
     }
 }
 
-/// The key of the address at which a gateway serves its clients.
+/// The name of the TOML key that sets the address at which a gateway listens for clients.
 const fn clients_key(application: Option<&str>, has_tls: bool) -> &'static str {
     match (application, has_tls) {
         (Some(_), false) => "clients",

@@ -29,7 +29,7 @@ pub struct ApproveArgs {
     target: ClusterArgs,
 }
 
-/// Writes the parts of a command to a new file for a second operator to approve.
+/// Writes the instructions that make up one console command to a new file, for a second operator to approve.
 pub(super) fn hand_over(signed: &[SignedInstruction], path: &Path) -> anyhow::Result<()> {
     let bytes = parts::encode(signed)?;
     let mut file = File::options()

@@ -16,7 +16,9 @@ use wire::{Event, Frame, Nanos, OPERATORS, Outbound, Position, Rules, Seq, prelu
 /// The retransmit interval for an instruction that has had no response.
 const REPEAT_INTERVAL: Nanos = Nanos::from_millis(100);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-/// How many events the search for an earlier command goes back in its first step. Each step doubles this.
+/// To show the result of a command that was already executed, the client searches backwards through the
+/// events. This is the number of events that it goes back in the first step. The distance doubles with each
+/// step.
 const FIRST_SEARCH_STEP: u64 = 1_024;
 
 /// Sends instructions to a cluster, and waits for their results.
@@ -49,7 +51,8 @@ impl InstructionClient {
         Ok(Self { monitor, shutdown, patience, until, leading: None, send_at: Nanos(0) })
     }
 
-    /// Gives the next instruction the whole `--patience`, however long a confirmation or earlier parts took.
+    /// Restarts the timeout, so that the next instruction gets the full `--patience` regardless of the time
+    /// spent on the confirmation prompt or on earlier instructions.
     pub(super) fn restart_timers(&mut self) {
         (self.until, self.send_at) = (self.monitor.now().saturating_add(self.patience), Nanos(0));
     }
@@ -100,8 +103,8 @@ impl InstructionClient {
             on_message(message);
         })?;
         match rejection {
-            // Keep retrying while time remains: commands from the admin API may have filled the queue only
-            // briefly.
+            // The supervisors' queue of pending instructions is full. Keep retrying while time remains,
+            // because a burst of commands from the admin API may have filled it only briefly.
             Some(InstructionRefusal::TooManyPending)
                 if self.monitor.now().saturating_add(Nanos::SECOND) < self.until =>
             {
@@ -131,8 +134,8 @@ impl InstructionClient {
         }
     }
 
-    /// Fails if a running node does not support this rules version, because that node would halt at the
-    /// command.
+    /// Fails if a running node does not support this rules version, because that node would halt on reaching
+    /// the command that activates it.
     pub fn check_nodes(&self, rules: Rules, out: &mut impl Write) -> anyhow::Result<()> {
         let (without, silent) = self.monitor.board.without_rules(rules, self.monitor.now());
         ensure!(
@@ -226,7 +229,8 @@ impl InstructionClient {
             event = event.saturating_sub(step);
             step = step.saturating_mul(2);
             let after = if event == 0 { Some(Position::GENESIS) } else { self.cause_of(event) };
-            // Under load, the loggers may not have the most recent events yet.
+            // If this step yields no earlier position, go further back. That can happen under load, when the
+            // loggers do not have the most recent events yet.
             let Some(after) = after.filter(|after| after.seq < upto.seq) else { continue };
             if let Some(frame) = self.find(after, upto, number) {
                 return Ok(Some((frame, event)));

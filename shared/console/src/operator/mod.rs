@@ -33,8 +33,8 @@ use wire::{Nanos, OperatorName, ReasonText, TextError};
 /// prevent a later replay.
 const VALID_FOR: Nanos = Nanos(60 * Nanos::SECOND.0);
 
-/// How long to wait for the cluster's instance id. This allows for a supervisor election and the new leader's
-/// first report.
+/// How long to wait for the cluster's instance id, which tells it apart from other clusters of the same name.
+/// This allows for a supervisor election and the new leader's first report.
 const INSTANCE_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 /// Parses `--by`.
@@ -98,8 +98,9 @@ impl Identity {
         Ok(self.sign_parts(monitor, vec![what])?.pop())
     }
 
-    /// Builds an instruction for each part of a command, and signs them if a key was given. Returns none if
-    /// `--hand-over` wrote them to a file for a second operator instead.
+    /// Builds one instruction for each of the `requests` that make up a console command, and signs them if a
+    /// key was given. With `--hand-over`, writes them to a file for a second operator and returns an empty
+    /// list.
     pub fn sign_parts(
         &self,
         monitor: &mut ClusterMonitor,
@@ -110,7 +111,8 @@ impl Identity {
         let longest = instruction::MAX_VALIDITY.0 - VALID_FOR.0;
         let mut parts = Vec::new();
         for (number, request) in (1_u64..).zip(requests) {
-            // A part is sent only after the earlier ones, so it must stay valid for longer.
+            // The instructions are sent one after another, so give each a later expiry than the one before
+            // it. Instructions handed over to a second operator all get the longest validity.
             let valid_for =
                 if self.hand_over.is_some() { longest } else { longest.min(number * VALID_FOR.0) };
             let until = Nanos(now.0 + valid_for);
@@ -133,8 +135,9 @@ impl Identity {
         Ok(Vec::new())
     }
 
-    /// The cluster id to put in the instruction. A signed instruction uses the instance id if it is
-    /// available, so that it is not also valid for a rehearsal cluster with the same name and operators.
+    /// The cluster id to put in the instruction. By default it is derived from the cluster's name. A signed
+    /// instruction uses the instance id that the supervisors report instead, if available, so that it is not
+    /// also valid in another cluster with the same name and operators, such as one used for rehearsals.
     fn cluster_to_sign_for(&self, monitor: &mut ClusterMonitor) -> anyhow::Result<u64> {
         let name = monitor.configuration.cluster_id();
         if self.key.is_none() {

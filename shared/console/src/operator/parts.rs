@@ -1,7 +1,8 @@
 //! Console commands that consist of several instructions, such as an account with its risk limits.
 //!
-//! The supervisors judge each instruction alone. The console therefore checks the permissions for all parts
-//! before it sends the first, and hands them over in one file, so that one approval covers them all.
+//! The supervisors accept or reject each instruction (each *part* of the command) separately. To avoid a
+//! half-applied command, the console checks the permissions for all parts before it sends the first. With
+//! `--hand-over`, it writes all parts to one file, so that a second operator approves them together.
 
 use super::InstructionClient;
 use anyhow::{Context, anyhow};
@@ -11,8 +12,9 @@ use node::Configuration;
 /// The maximum size of a `--hand-over` file, enough for an account's limits in every possible instrument.
 const MAX_FILE_LEN: usize = 256 << 20;
 
-/// Encodes the file of `--hand-over`. A single instruction is not wrapped in a list, because web nodes and
-/// earlier consoles read that form.
+/// Encodes instructions for the `--hand-over` file, which a second operator approves. A single instruction is
+/// written on its own rather than as a list, because that is the form that web nodes and older consoles can
+/// read.
 pub(super) fn encode(parts: &[SignedInstruction]) -> anyhow::Result<Vec<u8>> {
     let encoded = match parts {
         [single] => control::encode(single),
@@ -31,8 +33,9 @@ pub(super) fn decode(bytes: &[u8]) -> Option<Vec<SignedInstruction>> {
     }
 }
 
-/// Sends the parts in order with `send`, unless the signers lack the permission for any of them. Stops at
-/// the first part that fails.
+/// Sends the instructions (`parts`) of one console command in order, using `send`, and stops at the first
+/// that fails. If there are several, it first checks that the signers have permission for every one, and
+/// sends nothing otherwise.
 pub fn send_parts(
     client: &mut InstructionClient,
     parts: &[SignedInstruction],
@@ -56,7 +59,8 @@ pub fn send_parts(
     Ok(())
 }
 
-/// Predicts the supervisors' decision from the console's copy of the configuration.
+/// Checks whether the signers of an instruction are permitted to give it. This predicts the supervisors'
+/// decision, using the console's copy of the configuration.
 fn check_permission(
     configuration: &Configuration,
     part: &SignedInstruction,

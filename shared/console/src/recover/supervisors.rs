@@ -21,8 +21,8 @@ pub(super) fn waiting(monitor: &ClusterMonitor) -> Vec<(&NodeEntry, String)> {
     monitor.configuration.nodes_of(Role::Supervisor).filter_map(|node| Some((node, problem(node)?))).collect()
 }
 
-/// Explains why the supervisors are waiting. If the operator accepts the loss, writes a waiver that lets
-/// those on this host vote.
+/// Explains why the supervisors are waiting. If the operator accepts the loss, writes a waiver file for each
+/// waiting supervisor on this host, which lets it vote without hearing from the missing peers.
 pub(super) fn recover(
     monitor: &ClusterMonitor,
     identity: Option<&Identity>,

@@ -65,7 +65,8 @@ impl ReplayArgs {
     pub fn run<M: Machine>(&self, replayed: &Replayed<M>, out: &mut dyn Write) -> anyhow::Result<()> {
         let until = Seq(self.until.unwrap_or(u64::MAX));
         if let [old, new] = &self.compare[..] {
-            // The log of a running cluster grows, so each build would otherwise find a different end.
+            // Fix the last frame before starting the two builds. The log of a running cluster keeps growing,
+            // so each build would otherwise stop at a different frame.
             let until = last_frame(&self.log, until).with_context(|| self.log.display().to_string())?;
             let comparison =
                 Comparison { schema: replayed.schema, log: &self.log, until, config: self.config.as_deref() };

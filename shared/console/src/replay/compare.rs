@@ -13,8 +13,8 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::str::FromStr;
 use wire::{Chain, Digest, Epoch, Nanos, Position, Seq};
 
-/// The running digest at a position. As text: sequence number, epoch, chain and digest, the last two in
-/// hexadecimal.
+/// A log position and the replica's running digest there, which two builds must agree on. Its text form is
+/// the sequence number, epoch, chain hash and digest, the last two in hexadecimal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
     /// The position.

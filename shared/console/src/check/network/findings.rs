@@ -16,10 +16,12 @@ pub(super) enum Way {
     Multicast = 1,
 }
 
-/// The longest datagram that has arrived by each [`Way`]; 0 if none has.
+/// The size of the largest probe received by unicast and by multicast, indexed by [`Way`]; 0 if none has
+/// arrived.
 type Lengths = [u16; 2];
 
-/// What this host knows of its links to the others. Hosts are numbered in the order of the configuration.
+/// The results of this host's probes to and from each other host. Hosts are numbered in the order of the
+/// configuration.
 #[derive(Debug)]
 pub(super) struct Findings {
     hosts: Vec<String>,
@@ -94,7 +96,8 @@ impl Findings {
         }
     }
 
-    /// A line for each link.
+    /// Formats a table with one line per other host, showing whether unicast and multicast work in each
+    /// direction.
     pub(super) fn table(&self) -> String {
         let width = self.hosts.iter().map(String::len).max().unwrap_or(0).max("HOST".len());
         let mut table = format!("{:<width$}  {:<12}MULTICAST\n", "HOST", "UNICAST");

@@ -80,8 +80,8 @@ impl Bookmark {
         let Position { history, seq } = state.wallet.sent.links.position(state.place.outbound);
         // A cache must not answer a request whose bookmark no node has checked.
         response.headers_mut().append(VARY, HeaderValue::from_name(HEADER));
-        // `history` is the id that distinguishes the log before a restore from the log after it. Before rules
-        // version 6 there is no such id, so no bookmark is sent.
+        // `history` identifies the log in the current epoch, which tells a position before a restore from the
+        // same position after it. Before rules version 6 there is no such id, so no bookmark is sent.
         if history != Token(0) {
             let text = format!("{}-{seq}-{}", String::from(history), state.history.time.0);
             let value = HeaderValue::try_from(text).expect("hexadecimal digits and hyphens are valid");

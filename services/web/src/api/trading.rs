@@ -33,7 +33,8 @@ use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, SessionId, Symbol};
 /// The most history records scanned when looking up a finished order by id.
 const MAX_SEARCHED: u64 = 100_000;
 
-/// How many one-second waits a request allows for this node's logon to appear in the log.
+/// An order for an API key from the key file can be routed only once the log shows this node's logon for that
+/// key. This is how many times a request waits one second for that logon.
 const LOGON_WAITS: usize = 5;
 
 /// The result of a successful trading request.
@@ -87,8 +88,9 @@ impl Target {
         }
     }
 
-    /// Resolves the target to an order id. A just-acknowledged order may not be in the state yet, so a miss
-    /// is retried after its events have arrived.
+    /// Resolves the target to an order id. An order that was just acknowledged may not be in this node's
+    /// state yet, so if none is found, the search is repeated once the state has caught up with all
+    /// responses.
     async fn resolve(&self, app: &App, trader: Trader) -> Result<OrderId, Problem> {
         trading_day::check(app, trader).await?;
         let key = match self {
@@ -102,8 +104,8 @@ impl Target {
         if found.is_none() && AnsweredOrders::arrived(app).await {
             found = search(&app.state());
         }
-        // If the day has ended during the search, "unknown" would wrongly suggest that the order never
-        // existed.
+        // Check the trading day again. Its end evicts the client order ids of finished orders, so if it ended
+        // during the search, an "unknown order" error would wrongly suggest that the order never existed.
         trading_day::check(app, trader).await?;
         found.ok_or_else(|| {
             let detail = format!(
@@ -215,8 +217,9 @@ async fn place_order(
         }
         outcome => {
             let id = executed_order(app, requested.terms.instrument, outcome)?;
-            // The event may belong to a different request that used this key at another web node. If so, fail
-            // with a key reuse error.
+            // This outcome came from an event that was matched only by ClOrdID. It may belong to a different
+            // request that used the same idempotency key at another web node. If so, fail with a key reuse
+            // error.
             key.as_ref().map(|key| find_placed(app, trader, key, &requested)).transpose()?;
             order(StatusCode::CREATED, find_order(app, trader, id)?)
         }
@@ -359,8 +362,8 @@ async fn alter(
             app.answered.record(app.state().place.outbound, trader.session, &report, known);
             order(StatusCode::OK, json)
         }
-        // Another web node may have executed the first attempt. Wait for its events to see whether this
-        // request is a retry.
+        // The engine has seen this ClOrdID before, perhaps in a first attempt sent through another web node.
+        // Wait for that request's events, to tell a retry from a different request with the same key.
         RequestOutcome::EngineRejected { reason: RejectReason::DuplicateClOrdId, .. } => {
             let search = |state: &ExchangeState| state.executed.get(trader.session, cl_ord_id).map(|_| ());
             wait_for(app, search).await;
@@ -449,14 +452,16 @@ pub(crate) async fn cancel_after(
     cl_ord_id: ClOrdId,
     scope: CancelScope,
 ) -> Result<(), Problem> {
-    // Skip the trading day check: setting a deadline again is harmless on any day.
+    // Disable the check that rejects retries from an earlier trading day: setting a deadline twice is
+    // harmless.
     trader.first_attempt = None;
     mass_cancel(app, trader, cl_ord_id, scope, InstrumentId(0), Symbol::default()).await.map(|_| ())
 }
 
-/// The session or key that owns a trader's new orders in the engine, which is the same at every web node. For
-/// a key from the key file, this is known only once the log shows this node's logon with the key's token, so
-/// the call may wait.
+/// The id under which the engine records this API key's new orders. Every web node uses the same one, so that
+/// the engine recognises retries across nodes. For a key stored in the log, it is the key's own id. For a key
+/// from the key file, it is the first session that logged on with the key's token. The call may then have to
+/// wait until the log shows this node's own logon with that token.
 async fn owner_of_new_orders(app: &App, trader: Trader) -> Result<SessionId, Problem> {
     let search = |state: &ExchangeState| {
         let is_known = trader.session.is_key()
@@ -543,9 +548,10 @@ async fn carry_out(app: &App, trader: Trader, mut fields: Fields) -> Answered {
             let (symbol, key) = (all.text("symbol")?, read_own_key(&mut all)?);
             all.finish()?;
             if key.is_some() && app.state().has_rules_6() {
-                // Catch up with the log to detect a retry. Another web node may have just executed this
-                // batch, and cancelling again would remove the batch's new orders. If catching up fails,
-                // cancel anyway, because leaving the old orders in the book would be worse.
+                // This may be a retry of a batch that cancels all orders and then places new ones, and that
+                // another web node has just executed. Cancelling again would remove those new orders, so
+                // catch up with the log to detect the retry. If catching up fails, cancel anyway, because
+                // leaving the old orders in the book would be worse.
                 _ = super::wallet::position::catch_up(app, trader).await;
             }
             cancel_all(app, trader, symbol.as_deref(), key).await
@@ -658,7 +664,7 @@ fn find_finished(app: &App, trader: Trader, id: OrderId) -> Result<Option<Finish
     found.map_err(|error| super::history_unavailable(&error))
 }
 
-/// The symbol of an instrument that has orders, and its decimals.
+/// An instrument's symbol, and the decimals of its prices and quantities.
 fn symbol_and_decimals(app: &App, instrument: InstrumentId) -> Result<(Symbol, Decimals), Problem> {
     let terms = app.state().orders.instrument(instrument).map(|it| it.terms);
     terms

@@ -1,8 +1,9 @@
 //! Keeps a retry from executing again after the end of a trading day, which frees all idempotency keys.
 //!
-//! Every response names the current day, and a client repeats that value in all attempts of a request. The
-//! value is a timestamp of the log, so neither the client's clock nor the delay of a request matters. This
-//! node's check gives the client its error. The day can still end while the request is on its way to the
+//! Every response identifies the current day in its `Trading-Day` header. A client sends that value as
+//! `First-Attempt-Day` in all attempts of a request, which are rejected once the day has ended. The value is
+//! a timestamp of the log, so neither the client's clock nor the delay of a request matters. This node checks
+//! first and returns the error to the client. The day can still end while the request is in flight to the
 //! engine, so since rules version 8 the engine checks again.
 
 use super::fields::whole;
@@ -29,7 +30,8 @@ pub(super) fn of_first_attempt(headers: &HeaderMap) -> Result<Option<Nanos>, Pro
 /// Fails if the request was first attempted on another trading day.
 pub(super) async fn check(app: &App, trader: Trader) -> Result<(), Problem> {
     let Some(first) = trader.first_attempt else { return Ok(()) };
-    // The value may come from a web node that is ahead of this one.
+    // The client may have got its `First-Attempt-Day` from a web node that is ahead of this one. If the value
+    // is later than this node's state, wait for the state to catch up before comparing.
     let is_today = |state: &ExchangeState| {
         (first <= state.history.time.max(state.day_began)).then_some(first >= state.day_began)
     };

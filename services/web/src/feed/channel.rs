@@ -1,4 +1,5 @@
-//! A channel with its recent updates and its subscribers.
+//! A WebSocket push channel, such as one instrument's order book, with its recent updates and its
+//! subscribers.
 
 use axum::extract::ws::Utf8Bytes;
 use rand::rngs::SmallRng;
@@ -41,8 +42,9 @@ struct Update {
 }
 
 impl Update {
-    /// The message for a client whose last `seq` was `seen`. If the client came from another web node, `seen`
-    /// can fall inside this update, and `after` is rewritten to match it.
+    /// This update's message for a client that has received everything up to event `seen`. Web nodes group
+    /// events into updates differently, so for a client that reconnected from another node, `seen` can fall
+    /// inside this update. The message's `after` field is then rewritten to `seen`.
     fn continuing(&self, seen: u64) -> Utf8Bytes {
         match self.text.split_once(',') {
             Some((_, fields)) if seen > self.after => with_after(seen, fields),
@@ -64,8 +66,8 @@ struct ChannelLog {
     snapshot: Option<Arc<SharedSnapshot>>,
 }
 
-/// A channel. Updates are numbered by the events that caused them, so clients can continue at another web
-/// node.
+/// A push channel to which WebSocket clients subscribe. Updates are numbered by the events that caused them,
+/// so clients can continue at another web node.
 #[derive(Default)]
 pub(crate) struct Channel {
     log: Mutex<ChannelLog>,

@@ -58,7 +58,8 @@ pub(crate) fn publish_cluster_state(
             due = now.saturating_add(PUBLISH_INTERVAL);
             let channel = channels.channel(Topic::Cluster);
             seq += 1;
-            // Clients use this channel as a heartbeat, so publish it even if the nodes are hidden.
+            // Node details are shown only in development clusters. Elsewhere, still publish a message without
+            // them, because clients use the `cluster` channel as a heartbeat.
             let cluster = if shows_nodes { board.document(now) } else { without_nodes(configuration) };
             let message = json!({
                 "channel": "cluster", "seq": seq, "time": millis(now), "cluster": cluster, "delay": latency.summarize(),

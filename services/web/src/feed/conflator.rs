@@ -24,8 +24,8 @@ const SNAPSHOT_TRADES: usize = 50;
 /// The most trades of an instrument in one update. More are split over several updates, because
 /// WebSocket clients limit the size of a message.
 const MAX_TRADES: usize = 500;
-/// The minimum time between two rounds of updates. It is short enough for people, and programs still get
-/// every result.
+/// The minimum time between two rounds of updates. It is too short for a person to notice, and programs still
+/// get every trade and order update, only in batches.
 const MIN_INTERVAL: Nanos = Nanos::from_millis(20);
 
 /// The changes that were not published yet.
@@ -98,12 +98,14 @@ impl FeedConflator {
         }
     }
 
-    /// Records a change of a book or its auction that touches no level.
+    /// Marks an instrument's book and ticker for publishing after a change that affects no price level, such
+    /// as a new indicative auction price.
     pub(crate) fn record_book(&mut self, instrument: InstrumentId) {
         self.books.insert(instrument);
     }
 
-    /// Records that the log of a channel has new records.
+    /// Notes that the history log behind an `orders` or `postings` channel has new records, so that its
+    /// subscribers are woken in the next round of publishing.
     pub(crate) fn record_log(&mut self, topic: Topic) {
         self.logs.insert(topic);
     }
@@ -231,7 +233,7 @@ fn book_snapshot(instrument: InstrumentId, depth: Depth, seq: u64, state: &Excha
     })
 }
 
-/// `newest` is sorted from the newest to the oldest.
+/// Creates the snapshot of an instrument's `trades` channel. `newest` holds its recent trades, newest first.
 fn trades_snapshot(
     instrument: InstrumentId,
     newest: Vec<market::Trade>,
@@ -275,7 +277,8 @@ fn publish_trades(
     let channel = channels.channel(Topic::Trades(instrument));
     let mut batches = trades.chunks(MAX_TRADES).peekable();
     while let Some(batch @ [.., (last_event, _)]) = batches.next() {
-        // A client may subscribe between two batches, so each has a snapshot that ends where the batch does.
+        // A client may subscribe between two batches of trades, so publish each batch with a snapshot that
+        // ends at that batch's last trade.
         let (seq, newest) = match batches.peek() {
             Some(_) => {
                 (last_event.0, batch.iter().rev().take(SNAPSHOT_TRADES).map(|(_, trade)| *trade).collect())

@@ -18,13 +18,14 @@ use wire::Nanos;
 
 /// The message field that requests cancel on disconnect.
 pub(super) const REQUEST: &str = "cancelOnDisconnect";
-/// The timeout if the request gives none. The allowed range follows; its maximum is the silence after which
-/// any connection is closed.
+/// The default cancel-on-disconnect timeout, followed by the allowed range. The maximum equals the idle time
+/// after which every WebSocket is closed anyway.
 const DEFAULT_TIMEOUT_MS: u64 = 10_000;
 const MIN_TIMEOUT_MS: u64 = 1_000;
 const MAX_TIMEOUT_MS: u64 = 40_000;
-/// The number of pings per timeout. The deadline counts from the last pong, so four pings let a renewal be
-/// late by half the timeout.
+/// The number of pings per cancel-on-disconnect timeout. Each ping also renews the engine's deadline, to one
+/// timeout after the client's last message. With four pings, a renewal can be half a timeout late before the
+/// engine cancels a live client's orders.
 const PINGS: u32 = 4;
 
 static CONNECTIONS: AtomicU64 = AtomicU64::new(0);

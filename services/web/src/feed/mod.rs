@@ -74,7 +74,7 @@ pub(crate) struct Channels {
     budget: Mutex<UpdateBudget>,
     /// Whether the channels with exchange data are up to date. The cluster status channels always are.
     current: Sender<bool>,
-    /// See [`Self::history_of`].
+    /// Identifies the cluster's last restore, or is 0 if there has been none. See [`Self::history_of`].
     history: AtomicU64,
 }
 
@@ -114,8 +114,10 @@ impl Channels {
         self.history.store(last_restore.0, Ordering::Release);
     }
 
-    /// The `history` that the positions of a public channel belong to, or `None` if the log was never
-    /// restored. It does not change in a failover, which reuses no event number.
+    /// The `history` token to send in a public channel's messages. It identifies the cluster's last restore,
+    /// after which event numbers are reused, so that old positions can be told from new ones. A failover
+    /// reuses no event number, and leaves the token unchanged. `None` if there has been no restore, or the
+    /// topic carries no exchange data.
     fn history_of(&self, topic: Topic) -> Option<Token> {
         let history = self.history.load(Ordering::Acquire);
         (history != 0 && topic.is_of_exchange()).then_some(Token(history))

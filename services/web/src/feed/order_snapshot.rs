@@ -1,5 +1,6 @@
-//! A snapshot of the channel `orders`. Writing orders as JSON costs far more than copying them, so each part
-//! is written only after the connection has taken the one before. A client that does not read stops the work.
+//! A snapshot of the channel `orders`. It is sent in several messages ("parts"). Serializing orders costs far
+//! more than copying them, so each part is serialized only after the previous one has been sent. A client
+//! that stops reading therefore causes no further work.
 
 use crate::json::Fill;
 use serde::Serialize;
@@ -7,7 +8,8 @@ use serde_json::Value;
 
 /// The most orders in one part, so that it fits a connection's write buffer.
 const MAX_ORDERS: usize = 1_000;
-/// This many orders of a snapshot count as one update in a key's rate limit.
+/// A snapshot is charged to the API key's rate limit for channel updates. This many orders count as one
+/// update.
 const ORDERS_PER_UPDATE: usize = 5;
 
 /// The open orders and the last executions of an owner, as they were at the event `seq`.

@@ -52,11 +52,13 @@ impl OrderCursor {
         let (log, seen, logged_after) = {
             let state = app.state();
             let has_all = self.next == Some(state.history.end(key));
-            // A position beyond this node's comes from a different history, so that client gets a snapshot.
+            // If the client's position is beyond this node's last event, for example because it dates from
+            // before a restore, ignore it and send a snapshot.
             match self.seen.filter(|seen| *seen <= state.place.outbound.0) {
                 Some(seen) if !has_all => {
-                    // A participant's log starts only when it gets its first API key, so never assume that it
-                    // is complete before its first record.
+                    // `logged_after` is the event after which this log is known to hold every order update. A
+                    // participant's log starts only when the participant gets its first API key, so nothing
+                    // is known about the time before its first record.
                     let logged_after =
                         if matches!(self.owner, Owner::Key(_)) { state.updates_after.0 } else { u64::MAX };
                     (state.history.log::<OrderUpdate>(key), seen, logged_after)

@@ -32,7 +32,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// An API key's rate limit for private updates, as a multiple of its request rate. All its connections share
 /// the limit, so opening more does not raise it.
 pub(crate) const UPDATES_PER_REQUEST: u32 = 8;
-/// A message counts as one extra update for each this many bytes.
+/// For the rate limit on private channels, a message counts as one update, plus one for every this many
+/// bytes.
 const BYTES_PER_UPDATE: usize = 4 << 10;
 
 /// A client's subscribe or unsubscribe message.
@@ -49,9 +50,10 @@ struct Subscription {
     topic: Topic,
     channel: Arc<Channel>,
     seen: Option<u64>,
-    /// The history that `seen` belongs to. Only public channels use this field.
+    /// The `history` token that came with `seen`. It identifies the cluster's last restore at that time. Only
+    /// public channels use this field.
     history: Option<Token>,
-    /// Takes the place of `seen` in the channel `orders`.
+    /// The client's position if this is a subscription to the channel `orders`, which does not use `seen`.
     orders: Option<OrderCursor>,
     /// The API key that authorized the subscription, if the channel is private.
     trader: Option<Trader>,
@@ -62,8 +64,9 @@ struct Subscription {
 impl Subscription {
     /// Returns the messages of a public channel that the client lacks, and advances its position.
     ///
-    /// A restored cluster uses event numbers again, and cannot know how many were lost. So after a restore,
-    /// messages name their history, and a position that comes without that name gets a snapshot.
+    /// A cluster that was restored reuses event numbers, and cannot know how many were lost. After a restore,
+    /// each message therefore carries a `history` token that identifies the restore. A client that resumes
+    /// without the current token gets a snapshot.
     fn next_public_messages(&mut self, channels: &Channels) -> Vec<Utf8Bytes> {
         let history = channels.history_of(self.topic);
         let new = self.channel.updates_since(self.seen.filter(|_| self.history == history));
@@ -82,7 +85,8 @@ impl Subscription {
 enum ClientRequest {
     Subscribe {
         topic: Topic,
-        /// The last event that the client has seen. `history` identifies the log history that it belongs to.
+        /// The last event that the client has seen. `history` is the token that came with that event, which
+        /// reveals whether the cluster has been restored since.
         seen: Option<u64>,
         history: Option<Token>,
         /// The API key that authorized the subscription, if the channel is private.
@@ -224,13 +228,15 @@ impl Subscriber {
             Ok(None) => return Ok(()),
             Ok(Some(OrderNews::Update(text))) => self.send_private(app, at, text).await?,
             Ok(Some(OrderNews::Snapshot(snapshot))) => {
-                // Charge for all parts first, so that the key's other connections wait instead of starting
-                // snapshots too, even if this client never reads.
+                // Charge the whole snapshot to the API key's rate limit before sending any of it. The key's
+                // other connections then wait instead of starting snapshots too, even if this client never
+                // reads.
                 self.charge(app, at, snapshot.cost());
                 for nth in 0..snapshot.parts() {
                     let text = snapshot.part(nth, |orders| app.show(orders, OrderCopy::show));
                     self.outlet.send(Message::Text(text.into())).await?;
-                    // The reads of all clients run on this thread.
+                    // Yield between the snapshot's messages, because this thread also serves all other
+                    // clients' reads.
                     tokio::task::yield_now().await;
                 }
             }

@@ -2,8 +2,8 @@
 //! response.
 //!
 //! The data file's layout is unaffected: a sidecar file holds a CRC-32 for each complete block. The checksums
-//! of the last complete block and of the partial tail are part of the node's state, which can thereby tell
-//! its own files from those of a different history.
+//! of the last complete block and of the partial tail are also part of the node's state. That lets the node
+//! detect a file that does not belong to its state, such as one written before the cluster was restored.
 
 use market::archived;
 use std::collections::BTreeSet;

@@ -22,8 +22,9 @@ fn is_present(file: &CheckedFile, begin: u64, tail: Option<u64>) -> bool {
         let mut bytes = [0; TAIL_LEN];
         archived::read(path, &mut bytes, from).ok().map(|()| bytes)
     };
-    // Zeros at `begin` mean that the file comes from a node that started at a later checkpoint. Retention
-    // also leaves zeros, so skip the test where it applies.
+    // Zeros at `begin` mean that the file lacks its first records, because it was written by a node that
+    // started from a later checkpoint. Retention also replaces old records with zeros, so skip this test for
+    // files that it trims.
     let has_beginning = file.has_retention
         || file.checksums.begin <= begin
         || read(begin).is_some_and(|bytes| bytes[..8] != [0; 8]);
@@ -106,8 +107,8 @@ impl History {
         let (Some(from), Some(to)) = (rebuilt.directory.clone(), self.directory.clone()) else {
             return Err(io::Error::other("the history cannot be written"));
         };
-        // Start a new damage list. Readers of the old files keep reporting to the old one, so they cannot
-        // mark the new files.
+        // Start a new list of damaged files. Reads still in progress on the replaced files report to the old
+        // list, so they cannot mark the new files, which have the same paths, as damaged.
         let damaged = std::mem::take(&mut self.damaged);
         for key in self.logs.keys().chain(rebuilt.logs.keys()).copied().collect::<BTreeSet<_>>() {
             let path = to.join(key.file_name());

@@ -16,11 +16,12 @@ use std::path::PathBuf;
 
 /// The file name prefix of the sidecar. The digit is the format version.
 const PREFIX: &str = "kept1-";
-/// The flag that marks the anchor entry. Without it, a file truncated at an entry boundary would look
-/// complete.
+/// The flag that marks the sidecar file's last entry, called the anchor. Without it, a file truncated at an
+/// entry boundary would look complete.
 const ANCHOR: u8 = 0x80;
-/// An anchor flag: every removed record was considered for keeping. Releases up to 0.3 removed records
-/// without keeping any.
+/// A flag on the sidecar file's last entry (the anchor). It states that retention checked every record that
+/// it ever removed, and kept all that are still needed. That is not so for a log that release 0.3 or earlier
+/// has trimmed, because those releases kept none.
 const COMPLETE: u8 = 1;
 
 /// A record that was kept from the removed part of a log.
@@ -60,11 +61,12 @@ fn path_beside(log: &CheckedFile) -> PathBuf {
 pub(crate) struct KeptRecords<'a, R> {
     log: &'a CheckedFile,
     file: File,
-    /// The number of entries before the anchor.
+    /// The number of kept records. The file has one more entry, the anchor.
     pub(crate) count: u64,
-    /// The number of the anchor record. Retention has processed the records before it.
+    /// The record number of the anchor: the first record that stayed in the log when it was last trimmed.
     pub(crate) anchor: u64,
-    /// Whether every removed record was considered for keeping.
+    /// Whether the file has every removed record that is still needed. False if an earlier release removed
+    /// records without keeping any.
     pub(crate) is_complete: bool,
     record: PhantomData<R>,
 }

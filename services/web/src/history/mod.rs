@@ -64,8 +64,8 @@ pub(crate) enum LogKey {
     Executions(Owner),
     /// Every change of an order, for the channel `orders`.
     OrderUpdates(Owner),
-    /// The movements in a participant's configured (numbered) accounts. This stays a separate log because
-    /// clients use its record numbers as ids.
+    /// The balance changes of a participant's configured (numbered) accounts, as opposed to those opened
+    /// through the API. This stays a separate log because clients use its record numbers as ids.
     Movements(ParticipantId),
     /// A participant's ledger postings.
     Postings(ParticipantId),
@@ -141,10 +141,11 @@ pub(crate) struct History {
     /// The points at which the cluster's time was set back, as (record number, new time). On reading, earlier
     /// records' times are capped at the new time, so that each log stays sorted by time.
     pub(crate) resets: BTreeMap<LogKey, Vec<(u64, Nanos)>>,
-    /// For files whose end has no checksums: a hash of their last bytes, used to detect a file from a
-    /// different history.
+    /// A hash of the last bytes of each file whose end has no checksums. When a checkpoint is loaded, the
+    /// hash reveals a file that does not belong to it.
     pub(crate) tails: BTreeMap<LogKey, u64>,
-    /// Records may be missing up to this event: that of the latest checkpoint loaded without all its files.
+    /// Records of events up to this one may be missing. It is the last event of the most recent checkpoint
+    /// that the node loaded without having all of the matching history files.
     pub(crate) missing_until: Outbound,
     /// Whether `[archive] postings` is set, so that retention may remove old postings.
     pub(crate) trims_postings: bool,
@@ -221,12 +222,13 @@ impl History {
         self.logs.get(&key).map_or(0, |log| log.written + log.recent.len() as u64 / key.record_len())
     }
 
-    /// Whether records should be written.
+    /// Whether any log has buffered enough records to be flushed to its file.
     pub(crate) fn is_due(&self) -> bool {
         !self.due.is_empty()
     }
 
-    /// The records to write now. [`History::handle_written`] must follow for each.
+    /// Copies the buffered records that are due to be flushed. After writing each copy, the caller must pass
+    /// it to [`History::handle_written`].
     pub(crate) fn pending_writes(&self) -> Vec<PendingWrite> {
         let Some(directory) = &self.directory else { return Vec::new() };
         let pending = |key: &LogKey| {

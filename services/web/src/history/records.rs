@@ -83,7 +83,8 @@ impl Record for AccountMovement {
     }
 }
 
-/// A byte of [`LogKey::Details`]. It has no time.
+/// The log [`LogKey::Details`] holds variable-length data, so its records are single bytes without a
+/// timestamp.
 impl Record for u8 {
     fn at(&self) -> Nanos {
         Nanos(0)

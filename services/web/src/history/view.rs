@@ -70,7 +70,8 @@ pub(crate) struct LogView<R> {
     pub(super) missing_until: Outbound,
     pub(super) written: u64,
     pub(super) recent: Vec<R>,
-    /// See [`super::History::resets`].
+    /// The points at which the cluster's time was set back, as (record number, new time). See
+    /// [`super::History::resets`].
     pub(super) resets: Vec<(u64, Nanos)>,
     pub(super) records_read: AtomicU64,
     /// A cache of the blocks verified by the last short read, as (first record number, records). The next
@@ -114,8 +115,8 @@ impl<R: Record> LogView<R> {
         self.first == super::gaps::UNKNOWN_GAP
     }
 
-    /// The oldest readable record, if retention has removed the ones before it. Retention leaves one expired
-    /// record, so the log is complete for the whole period that it must keep.
+    /// The oldest readable record, if retention has removed the ones before it. Retention always leaves one
+    /// record from before the retention period, so every record within the period comes after this one.
     pub(crate) fn oldest_after_removal(&self) -> io::Result<Option<R>> {
         let begin = self.begin();
         if begin == self.first {
@@ -150,12 +151,15 @@ impl<R: Record> LogView<R> {
         if number < self.begin() { Err(self.error_before_begin()) } else { Ok(()) }
     }
 
-    /// Advances a record's number past the removed records, for callers that can do without them.
+    /// If retention has removed record `number`, returns the first readable record's number instead, for
+    /// callers that can do without the removed records. Records that this node merely lacks are not skipped,
+    /// so reading them still fails.
     pub(crate) fn skip_removed(&self, number: u64) -> u64 {
         if self.has_gap() { number } else { number.max(self.begin()) }
     }
 
-    /// Reads a record that is known to have existed, falling back to the [`KeptRecords`].
+    /// Reads a record that is known to have existed. If retention has removed it from the log, looks among
+    /// the records that retention set aside ([`KeptRecords`]).
     ///
     /// # Errors
     /// The node lacks the record, retention has removed it, or the file cannot be read.
@@ -364,8 +368,9 @@ impl<R: Record> LogView<R> {
     }
 
     /// Binary search for the first record that satisfies `is_behind`, which must be false for all earlier
-    /// records and true for all later ones. If the result could be a missing or removed record, returns the
-    /// last such record's number, so that reading from there fails.
+    /// records and true for all later ones. If even the first readable record satisfies it, the true result
+    /// may be an earlier record that is missing or removed. In that case, returns the number of the last
+    /// unreadable record, so that reading from there fails instead of silently skipping records.
     ///
     /// # Errors
     /// The file cannot be read.

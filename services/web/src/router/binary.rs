@@ -25,12 +25,12 @@ use wire::{ClOrdId, CurrencyCode, CurrencyId, Money, OrderId, Seq, SessionId};
 /// The timeout for one gateway. It leaves time to try another within [`REQUEST_TIMEOUT`].
 const GATEWAY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The most messages in flight on the trusted session, which carries all customers' requests. Gateways apply
-/// their own limits to these per participant.
+/// The most messages in flight on the node's trusted session, which carries the requests of all API keys
+/// stored in the log. Gateways also limit these requests per participant.
 const TRUSTED_IN_FLIGHT: usize = 4_096;
 
-/// The most ledger batches in flight. This covers eight full HTTP batches, so the node can keep reading
-/// requests while the loggers sync.
+/// The most ledger batches in flight. That is enough for eight HTTP batch requests of maximum size, so the
+/// node can keep accepting requests while earlier ones wait for the loggers to sync to disk.
 const MAX_BATCHES: usize = 128;
 
 impl Connector for SessionConfig {
@@ -137,8 +137,9 @@ pub(super) async fn request(
     });
     let failure = async {
         let error = match answer.await {
-            // The session may not act for `owner`, so the rejection is addressed to the session itself. No
-            // report or event will resolve the pending request, so return the rejection here.
+            // This session is not allowed to act for `owner`, so the rejection is addressed to the session
+            // itself. The request is registered under `owner`, so no report or event will match it. Return
+            // the rejection here instead.
             Ok(Answer::Rejected(report))
                 if report.on_behalf_of == SessionId(0)
                     && matches!(
@@ -149,8 +150,9 @@ pub(super) async fn request(
                 return Ok(RequestOutcome::EngineRejected { reason: report.reason, order: OrderId(0) });
             }
             Ok(_) => {
-                // This was the first report. The last one follows immediately and resolves `waiting`, so this
-                // branch is only a timeout.
+                // The request's first report has arrived. Its last report should follow at once and resolve
+                // `waiting`, which wins the `select!` below. If that does not happen in time, the outcome is
+                // unknown.
                 tokio::time::sleep(REQUEST_TIMEOUT).await;
                 Error::Unknown
             }

@@ -209,8 +209,8 @@ impl LedgerRequest {
             |at: usize, name| number_of(name).is_none_or(|AccountId(number)| done.accounts[at] == number);
         let is_type = done.msg_type == self.msg_type().as_bytes();
         if report.result == LedgerResult::Repeated {
-            // For a retry, the engine has already compared all fields. Its report carries only the amount, in
-            // minor units.
+            // The engine reports a retry only after comparing all of its fields with the original. Such a
+            // report carries only the amount, in minor units, so compare just that and the message type.
             return is_type
                 && match self {
                     Self::Transfer(TransferTerms { rule: AmountRule::Exact, amount, .. })

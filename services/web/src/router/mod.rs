@@ -179,7 +179,8 @@ impl OrderRouter {
             let mut pending_request =
                 self.pending.register(session, request.cl_ord_id).ok_or(RequestError::Duplicate)?;
             let submitted = session_handle.submit(vec![request], until).await;
-            // A lost request may have been executed, so the client must not be told that nothing was done.
+            // If an earlier attempt was sent, it may have been executed. When a resend then fails, report an
+            // unknown outcome instead of telling the client that nothing was done.
             submitted.map_err(|error| if was_sent { RequestError::Unknown } else { error })?;
             was_sent = true;
             match timeout_at(until, pending_request.outcome()).await {

@@ -1,4 +1,5 @@
-//! An owned ledger operation, with builder methods for its attachments.
+//! An owned ledger operation, with builder methods for its attachments: optional typed fields, such as
+//! metadata, that follow the fixed-size body.
 
 use smallvec::SmallVec;
 use wire::attachment::Attachment;
@@ -45,7 +46,8 @@ impl OwnedOperation {
         self
     }
 
-    /// Attaches only those of `strings` that the operation refers to; see [`Operation::strings`].
+    /// Attaches the full text of each long id or account name that the operation refers to by hash. The texts
+    /// are taken from `strings`, and unused ones are left out; see [`Operation::strings`].
     #[must_use]
     pub(crate) fn with_strings(mut self, strings: &AttachmentBuffer) -> Self {
         if !strings.get().is_empty() {

@@ -20,7 +20,8 @@ pub(crate) struct LedgerReport {
     pub(crate) detail: Option<RefusalDetail>,
     /// The engine's hash of this request. Since rules version 6.
     pub(crate) fingerprint: Option<u64>,
-    /// Identifies this cluster's log history. Present only if the operation names a partner cluster.
+    /// Identifies this cluster's log in the current epoch, so that the caller can later detect that a restore
+    /// has undone this result. Present only if the operation names a partner cluster.
     pub(crate) history: Option<HistoryId>,
     /// For a retry, the command that first used this id, whether it was executed or rejected.
     pub(crate) first: Option<Seq>,
@@ -56,15 +57,16 @@ pub(crate) struct ReportedBalance {
     pub(crate) withheld: Option<Money>,
 }
 
-/// The report fields that distinguish two requests with the same id. Single FIX messages need this because
-/// they carry no correlation token.
+/// The fields of a FIX LedgerReport that describe the executed request. A report names its request only by
+/// id, so these fields are compared to tell apart two requests that used the same id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ExecutedFields {
     pub(super) msg_type: Vec<u8>,
     /// The debit and credit account numbers. For a multi-leg transfer or an account opening, the first is the
     /// last leg's account or the new account.
     pub(super) accounts: [u32; 2],
-    /// TransferAmount of the last message.
+    /// The FIX field TransferAmount. For a multi-leg transfer, which has one report per leg, it is the last
+    /// leg's.
     pub(super) amount: Option<Money>,
     /// TransferMode, HoldAction or LegCount.
     pub(super) choice: Vec<u8>,

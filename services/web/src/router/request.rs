@@ -23,8 +23,9 @@ pub(crate) struct ExchangeRequest {
     /// The account for a new order; 0 lets the gateway choose. Only the binary protocol sends it.
     pub(crate) account: wire::AccountId,
     pub(crate) kind: RequestKind,
-    /// The log time of the first attempt. The engine rejects the request if a trading day has ended since
-    /// then. Only the binary protocol sends it.
+    /// A log timestamp from the trading day in which the client first tried this request. The engine rejects
+    /// the request if that day has ended, because it could no longer recognise a retry. Only the binary
+    /// protocol sends it.
     pub(crate) first_attempt: Option<Nanos>,
 }
 

@@ -45,11 +45,12 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
 /// A lost session is logged immediately, and then once per this many failed attempts.
 const LOG_EVERY_FAILURES: u32 = 100;
-/// Nothing is resent, so the buffer for resends can be small.
+/// The size limits of the buffer of sent messages. This session does not rely on FIX resend requests, so the
+/// buffer can be small.
 const OUTBOX_LIMITS: (usize, usize) = (4 << 10, 16);
-/// How long to delay a rejection that may come from either the engine or a gateway, such as an
-/// OrderCancelReject (9). If it was the engine, its event arrives within this time and resolves the request
-/// first.
+/// Some FIX rejections, such as an OrderCancelReject (9), do not show whether the engine or the gateway
+/// issued them. The session waits this long before treating one as the gateway's. If it was the engine's, the
+/// log's event arrives in the meantime and resolves the request first.
 const EVENT_COMES_WITHIN: Duration = Duration::from_millis(300);
 /// The BusinessRejectReason (380) for a temporary condition. For orders, the equivalent is OrdRejReason (103)
 /// = 0 with a text.

@@ -18,8 +18,8 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 const CHUNK_LEN: usize = 1 << 14;
 /// The name index is split into this many hash tables, so that each resize rehashes only a small part.
 const NAME_TABLES: usize = 1 << 10;
-/// For every this many postings of a balance, one record number is kept in memory as a starting point for
-/// history searches.
+/// The postings of a balance form a backward-linked list on disk. The record number of one posting in this
+/// many is kept in memory, so that a search for a past balance need not walk the whole list.
 pub(super) const CHECKPOINT_INTERVAL: u32 = 256;
 
 /// An account, with the balance of its first currency inline.
@@ -95,9 +95,10 @@ pub(crate) struct Accounts {
     trading: BTreeMap<AccountId, (AccountStatus, Overdraft)>,
     /// Maps each account that has moved to another cluster to that cluster's transit account.
     pub(crate) moved: BTreeMap<AccountId, AccountId>,
-    /// The number of every 256th posting of a balance.
+    /// The record number of every 256th posting of each balance, used as starting points for history
+    /// searches.
     checkpoints: BTreeMap<(AccountId, CurrencyId), Vec<u64>>,
-    /// The lowest and the highest balance, where the owner has set one.
+    /// The minimum and maximum allowed balance, for each balance on which the owner has set a limit.
     bounds: BTreeMap<(AccountId, CurrencyId), (Money, Money)>,
     metadata: BTreeMap<AccountId, Vec<u8>>,
 }
@@ -229,7 +230,8 @@ impl Accounts {
         self.owned.entry(owner).or_default().push(index);
     }
 
-    /// Replaces the metadata of an account by what is attached to an event.
+    /// Replaces an account's metadata with the metadata that an event carries, or removes it if the event has
+    /// none.
     pub(super) fn describe(&mut self, account: AccountId, attachments: Attachments<'_>) {
         match attachments.get(AttachmentKind::Metadata) {
             Some(metadata) => self.metadata.insert(account, metadata.to_vec()),
@@ -249,7 +251,8 @@ impl Accounts {
         }
     }
 
-    /// The lowest and the highest balance in each currency for which the owner has set one.
+    /// An account's minimum and maximum allowed balance, for each currency in which the owner has set a
+    /// limit.
     pub(crate) fn bounds(
         &self,
         account: AccountId,
@@ -344,9 +347,10 @@ impl Accounts {
         numbered.map(|(number, index)| (number as u64, AccountId(self.first.0 + index)))
     }
 
-    /// Updates a balance from the posting that will be record `number` of the owner's log. Returns the
-    /// posting's `previous` link and its ordinal `nth`, both 1-based. Both are 0 if the posting changes no
-    /// balance in this table.
+    /// Updates a balance from the posting that will be record `number` of the owner's log. Returns the values
+    /// for two of the posting's fields: `previous`, the record number plus one of the balance's preceding
+    /// posting, and `nth`, the balance's count of postings including this one. Both are 0 if the posting
+    /// changes no balance in this table.
     pub(super) fn post(&mut self, posting: &Posting, number: u64) -> (u64, u32) {
         let (account, currency) = (posting.account, posting.currency);
         if !posting.changes_account() || self.account(account).is_none() {

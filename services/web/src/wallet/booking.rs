@@ -36,10 +36,11 @@ pub(super) struct Booking<'a> {
     history: &'a mut History,
     attachments: Attachments<'a>,
     step: Option<Step>,
-    /// The participant in whose namespace the request's id lies.
+    /// The participant that the request counts as coming from. Request ids are unique per participant.
     requester: Option<ParticipantId>,
     blank: Posting,
-    /// All transfers of the event, if it is a compact one. `ledger` has already applied every one of them.
+    /// Set if the event is a compact one, which reports several transfers at once. `ledger` has already
+    /// applied all of them, so its balances can be ahead of the transfer being booked.
     compact: Option<CompactTransfers<'a>>,
 }
 
@@ -139,7 +140,8 @@ impl<'a> Booking<'a> {
         None
     }
 
-    /// Stores a request's attachments, and returns a template with the fields that all its postings share.
+    /// Stores a request's optional data, such as metadata, in the details log. Returns a template posting
+    /// with the fields that all of the request's postings share.
     fn begin(&mut self, requester: Option<ParticipantId>) -> Posting {
         let requester = requester.unwrap_or_default();
         let details = details::store(self.history, self.attachments);
@@ -170,8 +172,9 @@ impl<'a> Booking<'a> {
         self.attachments.value::<Custodian>().map(|custodian| custodian.participant)
     }
 
-    /// Writes the debit posting, plus a copy to the custodian's log if a custodian made the request. Returns
-    /// the location under which to index the request.
+    /// Writes the debit posting to the log of the account's owner. If the request came from a custodian, a
+    /// participant that may pay from others' accounts, also writes a copy to the custodian's log. Returns the
+    /// location under which to index the request.
     fn push_debit(&mut self, posting: Posting) -> Option<Place> {
         let place = self.push_to_owner(posting);
         let copy = Posting { detail: postings::CUSTODY, ..posting };
@@ -204,8 +207,9 @@ impl<'a> Booking<'a> {
         }
     }
 
-    /// If this event is a repair's debit or refund, records the outcome of the cross-cluster transfer that it
-    /// settles.
+    /// A repair reconciles two clusters after one was restored, and may settle an earlier cross-cluster
+    /// transfer with a new debit or refund under a different id. If this event is such a debit or refund,
+    /// records the outcome of the earlier transfer.
     fn mark_repaired(&mut self, id: ClOrdId, amount: Money, has_arrived: bool) {
         if let Some(settled) =
             transit::Remittance::settled_by(self.attachments).filter(|settled| settled.id != id)
@@ -313,7 +317,8 @@ impl<'a> Booking<'a> {
             HoldAction::Void => (PostingKind::Void, released),
             HoldAction::Expire => (PostingKind::Expire, released),
         };
-        // Fallback values in case the state lacks the hold; see `Wallet::is_partial`.
+        // The code and reference are normally copied from the hold by `holds.close` below. Those in the event
+        // are the fallback if this node lacks the hold; see `Wallet::is_partial`.
         let Label { code, reference } = self.attachments.value().unwrap_or_default();
         let posting = Posting {
             account: body.debit,
@@ -335,8 +340,9 @@ impl<'a> Booking<'a> {
         self.remember(place, IdKind::Resolution, body.hold);
         if let Some(sent) = place.and_then(|(owner, _)| self.wallet.sent.remove(owner, body.hold)) {
             if kind == PostingKind::Post {
-                // Book the transit account's side under `credit_id`, so that the matching transit postings in
-                // both clusters have the same id.
+                // This posts a cross-cluster transfer, crediting the transit account that stands for the
+                // other cluster. Record that credit under `credit_id`, the id that the other cluster uses for
+                // its side, so that the two postings can be matched.
                 let posting = Posting { id: sent.credit_id, ..posting };
                 let place = self.credit(posting, posted, body.credit_available);
                 self.remember(place, IdKind::Request, sent.credit_id);
@@ -392,12 +398,14 @@ impl<'a> Booking<'a> {
     fn transfer_rejected(&mut self, body: &TransferRejected) {
         let uses_id = self.step.map_or_else(|| is_final(body), |step| step.has(Step::USES_ID));
         let Some(requester) = self.requester.filter(|_| uses_id) else { return };
-        // Release 0.1 did not record the leg. Omit it for events without a step, so that a replay yields the
-        // same bytes as converting the old postings.
+        // Release 0.1 did not record which leg caused a rejection. Omit the leg for events in the format of
+        // that release, which have no `Step` attachment. Replaying those events then yields the same bytes as
+        // converting that release's postings.
         let leg = if self.step.is_some() { body.leg } else { 0 };
         let (id, reason, detail) =
             (body.id, body.reason as u8, body.detail().map_or(0, |detail| detail as u8));
-        // A void that names its own id as the hold serves only to consume that id, so record no hold for it.
+        // For a rejected post or void, record which hold it named. The exception is a void that names its own
+        // id as the hold: it is sent only to use up that id, and refers to no real hold.
         let hold = match Action::of_event(self.attachments) {
             Some(Action::Resolve(asked)) if asked.hold != id => asked.hold,
             _ => ClOrdId::default(),
@@ -431,7 +439,8 @@ fn is_final(rejection: &TransferRejected) -> bool {
             | RejectReason::Quarantined
             | RejectReason::UnknownParticipant
     );
-    // Exclude the probes that consistent reads send to learn the log's position.
+    // A linearizable read sends a request that is always rejected, just to learn the log's position. Such
+    // probes have a reserved id prefix, and are not recorded.
     let is_probe = zerocopy::IntoBytes::as_bytes(&{ rejection.id }).starts_with(b"~>X");
     !is_passing && !is_probe && { rejection.first }.0 == 0
 }

@@ -7,7 +7,7 @@ use std::io;
 use wire::{AttachmentBuffer, AttachmentKind, Attachments};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// The attachments that are stored.
+/// The kinds of optional request data ("attachments") that are saved in the details log. Others are dropped.
 const STORED: [AttachmentKind; 11] = [
     AttachmentKind::Strings,
     AttachmentKind::Metadata,

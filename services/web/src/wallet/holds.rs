@@ -50,8 +50,9 @@ impl OpenHolds {
         own.rev().map(|((_, number), posting)| (*number, &**posting))
     }
 
-    /// About `limit` open holds that would credit an account and were placed before a log position, newest
-    /// first, and the `before` of the next page. The holds of a group share a position, and so a page.
+    /// A page of the open holds that would credit `account` and were placed before log position `before`,
+    /// newest first. Also returns the cursor for the next page, if there is one. A page can exceed `limit`,
+    /// because the holds of one atomic group share a position and are never split.
     pub(crate) fn towards(
         &self,
         account: AccountId,

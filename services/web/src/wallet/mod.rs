@@ -72,8 +72,9 @@ pub(crate) struct Wallet {
     pub(crate) sent: SentMoney,
     /// The requests that were reversed.
     pub(crate) reversed: BTreeSet<(ParticipantId, ClOrdId)>,
-    /// The cross-cluster transfers that a repair has settled under a different id, as (credit account,
-    /// amount, whether the money reached the destination).
+    /// The cross-cluster transfers that were settled under a different id by a repair, which reconciles two
+    /// clusters after one was restored. Each is keyed by its sender and original id, and stored as (credit
+    /// account, amount, whether the money reached the destination).
     pub(crate) repaired: BTreeMap<(ParticipantId, ClOrdId), (AccountName, Money, bool)>,
     /// The participants that may pay from the accounts of others.
     pub(crate) custodians: BTreeSet<ParticipantId>,
@@ -84,7 +85,8 @@ pub(crate) struct Wallet {
     pub(crate) is_partial: bool,
     positions: Positions,
     last_request: LastRequest,
-    /// The owner, position and reference that were last entered into the index.
+    /// The owner, log position and client reference of the last entry added to `references`. Further postings
+    /// with the same three values need no entry of their own.
     last_reference: (ParticipantId, Outbound, [u8; 16]),
     /// The owners of the accounts that the last event has changed.
     changed: Vec<ParticipantId>,
@@ -151,8 +153,8 @@ impl Wallet {
     /// credits.
     fn append(&mut self, history: &mut History, owner: ParticipantId, number: u64, posting: Posting) {
         let posting = Posting { credits: self.accounts.add_credit(&posting), ..posting };
-        // Track a hold only under its requester. A custodian's hold belongs to the custodian, not to the
-        // account's owner.
+        // A hold that a custodian places on another participant's account is written to the logs of both.
+        // Track it only once, under the participant that requested it.
         if [owner, ParticipantId(0)].contains(&{ posting.requester }) {
             self.holds.open(owner, number, &posting);
         }
@@ -187,12 +189,12 @@ impl Wallet {
         Some(ClOrdId::of_reversal(original))
     }
 
-    /// Whether a cross-cluster transfer reached its destination according to a repair. `None` if no repair
-    /// has settled it.
+    /// Whether a cross-cluster transfer reached its destination, if a repair has settled it. A repair
+    /// reconciles two clusters after one was restored. Returns `None` for any other transfer.
     pub(crate) fn repair_of(&self, sent: &Posting) -> Option<bool> {
         let (receiver, amount, has_arrived) = *self.repaired.get(&(sent.requester, sent.id))?;
-        // Compare the account and amount too: after a loss of history, the id may have been reused for a
-        // different transfer.
+        // Compare the account and amount too: if a restore discarded the repaired transfer, its id may since
+        // have been reused for a different one.
         (sent.account_there() == Some(receiver) && { sent.amount }.0 == -amount.0).then_some(has_arrived)
     }
 

@@ -13,7 +13,7 @@ pub(super) struct Positions {
 }
 
 impl Positions {
-    /// The position of the next event.
+    /// The log position to record in this event's postings. Events must be passed in log order.
     pub(super) fn of_event(&mut self, event: &Event<'_>, data: &EventData<'_>) -> Outbound {
         let header = event.header();
         match (event.attachments().value::<Step>(), data) {
@@ -25,8 +25,9 @@ impl Positions {
         }
     }
 
-    /// The position of an event without a `Step` attachment. A transfer's legs are consecutive events and
-    /// take the first leg's position. `leg` is 0 for other events.
+    /// The position of an event in the older format, which has no `Step` attachment to say where its atomic
+    /// unit began. The legs of a multi-leg transfer are consecutive events, and all get the first leg's event
+    /// number. `leg` is the event's 1-based leg number, or 0 if it is not a leg.
     pub(super) fn without_step(&mut self, event: Outbound, at: Nanos, leg: u8) -> Outbound {
         if leg <= 1 || at != self.at {
             *self = Self { last: event, at };

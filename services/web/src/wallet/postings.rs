@@ -50,8 +50,8 @@ pub(crate) enum PostingKind {
     Correction = 15,
 }
 
-/// The `detail` value that marks a posting's copy in the requesting custodian's log. The copy lets the
-/// custodian look up its request.
+/// When a custodian pays from another participant's account, the debit posting is also copied to the
+/// custodian's log, so that the custodian can look up its request. This `detail` value marks the copy.
 pub(super) const CUSTODY: u8 = u8::MAX;
 
 /// A change of a balance.
@@ -95,7 +95,7 @@ pub(crate) struct Posting {
     pub(crate) expires: Nanos,
     /// A client-defined reference: a UUID, or the hash of a text.
     pub(crate) reference: [u8; 16],
-    // A `ShortPosting` ends here.
+    // The posting format of release 0.1 (`ShortPosting`) has only the fields above.
     /// The balance's total credits including this posting, modulo 2^128.
     pub(crate) credits: u128,
     /// The participant that made the request. For a post, void or expiry, the one that placed the hold.
@@ -247,7 +247,8 @@ impl AccountPast {
                 low = middle + 1;
             }
         }
-        // Walk back from the first checkpoint after the target, which takes at most one checkpoint interval.
+        // `chain.checkpoints` lists every 256th posting. Start at the first of those after the target time,
+        // or else at the latest posting, and follow the `previous` links back. That takes at most 256 steps.
         let mut next = chain.checkpoints.get(low).map_or(chain.last, |number| number + 1);
         while next > 0 {
             let posting = self.log.require(next - 1)?;
@@ -279,8 +280,9 @@ impl AccountPast {
         start: Nanos,
         limit: usize,
     ) -> io::Result<Page<Posting>> {
-        // Merge the currencies' chains with a heap of each one's next record number. Any number before the
-        // start of the log represents a removed posting.
+        // Each currency's postings form their own backward-linked list. Merge the lists with a max-heap of
+        // each one's next record number. A number before the first readable record, such as the 0 pushed
+        // below, stands for a posting that retention has removed.
         let mut heads = BinaryHeap::new();
         for chain in &self.chains {
             match self.last_before(chain, is_behind) {

@@ -1,5 +1,6 @@
-//! Finds postings by their reference. For each log position, the index points only to the first posting with
-//! the reference, and the search scans on from there.
+//! Finds postings by the reference that the client gave the transfer. Several postings can share a log
+//! position and a reference. The index points only to the first of them, and the search reads the rest
+//! sequentially.
 
 use super::postings::{PostingPage, first_searched};
 use super::transfers::IndexSearch;
@@ -61,8 +62,8 @@ impl ReferenceSearch {
         // lookup.
         let is_bounded = after != Outbound(0) || period.start != Nanos(0) || log.begin() > 0;
         let mut unread = if is_bounded { first_searched(log, after, period)? } else { 0 };
-        // The index also covers missing and removed postings. Search all of it, and fail only if one of those
-        // matches.
+        // The requested range reaches back before the first readable posting. The index still lists the
+        // unreadable postings, so search it from the start, and fail only if one of them has this reference.
         if unread < log.begin() {
             unread = 0;
         }

@@ -7,20 +7,20 @@ use std::collections::BTreeMap;
 use std::io;
 use wire::{AccountId, Nanos, Outbound, ParticipantId};
 
-/// The newest posting of a balance among those that retention removes. It is kept so that the past balances
-/// of an idle account can still be queried.
+/// A reason to keep an expired posting: it is the newest expired one of its balance. It is kept so that the
+/// past balances of an idle account can still be queried.
 const LAST_OF_BALANCE: u8 = 1;
-/// A hold that is still open, or whose post, void or expiry is retained. It is kept so that a retried post or
-/// void can be compared with it.
+/// A reason to keep an expired posting: it placed a hold that is still open, or whose post, void or expiry is
+/// within the retention period. It is kept so that a retried post or void can be compared with it.
 const OPEN_HOLD: u8 = 2;
-/// A posting of a cross-cluster transfer. These are kept forever, because a repair compares both clusters
-/// from their first transfer on.
+/// A reason to keep an expired posting: it belongs to a cross-cluster transfer. These are kept forever,
+/// because repairing two clusters after a restore compares all transfers ever made between them.
 const CROSS_CLUSTER: u8 = 4;
 
 /// A pass examines at most this many postings, which bounds its memory.
 const MAX_EXAMINED: u64 = 1 << 20;
-/// Each pass rewrites all kept postings, so a pass that would remove fewer than it rewrites is deferred for
-/// up to this long.
+/// Each retention pass rewrites the whole file of expired postings that must be kept. A pass that would
+/// remove fewer postings than that file holds is not worth the cost, and is deferred for up to this long.
 const MAX_DELAY: Nanos = Nanos(86_400 * Nanos::SECOND.0);
 
 /// One pass's changes to the set of kept postings.
@@ -33,8 +33,8 @@ struct Pass {
 
 impl Pass {
     fn examine(&mut self, owner: ParticipantId, number: u64, posting: Posting, is_of_transit: bool) {
-        // A custodian's hold is looked up in the custodian's log, so the account owner's log need not keep
-        // it.
+        // Keep a hold only in the log of the participant that requested it, where lookups search for it. If a
+        // custodian placed it on this owner's account, the custodian's log has a copy.
         let is_own = [owner, ParticipantId(0)].contains(&{ posting.requester });
         self.lapse(posting.previous, LAST_OF_BALANCE);
         if is_own && matches!(posting.kind, PostingKind::Post | PostingKind::Void | PostingKind::Expire) {
@@ -115,8 +115,9 @@ pub(crate) fn remove_postings(
     }
 }
 
-/// Like [`postings_after`], but reaches back before the retained period, where it is complete only for the
-/// postings of transit accounts.
+/// About `limit` postings after a log position. Unlike [`postings_after`], this also works before the
+/// retention period, by reading the expired postings that retention has kept. For that time the result is
+/// complete only for transit accounts, which stand for other clusters.
 ///
 /// # Errors
 /// The node lacks some of those postings, or a file cannot be read.

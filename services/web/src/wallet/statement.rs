@@ -11,8 +11,9 @@ use std::ops::Range;
 use wire::{InstrumentId, Nanos, Outbound, ParticipantId, TradeId};
 use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 
-/// A movement's id is its log position times this factor, plus its index within the position. A position
-/// covers at most one batch, with 256 postings.
+/// The id of a balance change ("movement") in a statement is its log position times this factor, plus its
+/// index among the changes at that position. The factor is large enough, because one position covers at most
+/// one batch, which has up to 256 postings.
 pub(crate) const IDS_PER_POSITION: u64 = 1_000;
 
 /// An account change that is not a posting: a movement of shares, or a deposit, withdrawal or trade of a
@@ -93,7 +94,8 @@ impl From<PostingPage> for Entries {
 }
 
 impl Entries {
-    /// Combines a page from each log, trimmed to the positions that both cover.
+    /// Merges a page of postings with a page of the other account changes. If one search stopped earlier than
+    /// the other, entries beyond that point are dropped, so that the merged page has no gaps.
     fn of(postings: PostingPage, further: PostingPage<FurtherEntry>, is_forward: bool) -> Self {
         let ends = [(postings.last, postings.has_more), (further.last, further.has_more)];
         let progress = |position: Outbound| if is_forward { position.0 } else { !position.0 };

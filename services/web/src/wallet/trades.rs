@@ -25,8 +25,9 @@ fn subject(data: &EventData<'_>) -> Option<(AccountId, InstrumentId)> {
     Some((order.account, order.terms.instrument))
 }
 
-/// Whether this is the first of the two events that bust or correct a trade of an account with itself. The
-/// engine settles both sides before it reports either, so the balances of this event include the next one.
+/// Whether this is the buy-side event for the bust or correction of a self-trade within one account. The
+/// engine settles both sides before it reports either, so this event's balances already include the effect of
+/// the sell-side event that follows.
 fn has_balances_of_both_sides(data: &EventData<'_>, orders: &OrderManager) -> bool {
     let report = match data {
         EventData::TradeBusted(body) => body.trade,

@@ -78,8 +78,9 @@ pub(crate) struct TransferIndex {
     seed: u64,
     directory: Option<PathBuf>,
     recent: RecentIds,
-    /// A full set of entries waiting to be written as a run. Without a directory, it is kept until the next
-    /// full set replaces it.
+    /// The entries that are waiting to be written as the next index file, once `recent` has reached
+    /// `RUN_LEN`. If the node has no directory for index files, they stay in memory until the next such set
+    /// replaces them.
     full: Option<Arc<RecentIds>>,
     runs: Vec<Arc<Run>>,
     /// Whether entries have been lost, so that a miss does not prove that an id is unused.
@@ -117,8 +118,8 @@ pub(crate) struct TransferSearch {
 impl persist::Persist for TransferIndex {
     fn save(&self, to: &mut Vec<u8>) {
         (self.seed, self.runs.len(), self.is_incomplete).save(to);
-        // Save the entries that are still being flushed too. After a restart their run is written again, with
-        // the same content.
+        // Also save the entries whose index file is still being written. After a restart, that file is
+        // written again with the same content.
         self.full.iter().flat_map(|full| full.sorted()).collect::<Vec<_>>().save(to);
         self.recent.sorted().collect::<Vec<_>>().save(to);
     }
@@ -146,7 +147,7 @@ impl TransferIndex {
         Self { keys, ..Self::default() }
     }
 
-    /// Marks the index as lacking the entries from before the checkpoint.
+    /// Marks the index as incomplete, because the node started from a checkpoint that does not include it.
     pub(crate) fn begin_late(&mut self) {
         self.is_incomplete = true;
     }
@@ -284,7 +285,7 @@ impl TransferIndex {
         })
     }
 
-    /// Registers a written run, and frees its in-memory entries.
+    /// Adds an index file that has just been written, and frees the in-memory copy of its entries.
     pub(crate) fn handle_written(&mut self, run: Run) {
         self.full = None;
         self.runs.push(Arc::new(Run { entries: Arc::default(), ..run }));

@@ -92,7 +92,8 @@ impl Wallet {
                 history.handle_written(&pending);
             }
         }
-        // Discard the new checksums. They would vouch for data copied from files that had none.
+        // Discard the checksums of the converted files. The old files had none, so their data is unverified,
+        // and checksums would make any corruption in it look valid.
         history.set_checksums(&BTreeMap::new());
         Ok(())
     }

@@ -29,8 +29,8 @@ impl Cursor {
         std::fs::rename(new, path)
     }
 
-    /// The position after which to resume delivery: the cursor's own or, after a loss of history, the last
-    /// one that survived.
+    /// The log position after which to resume delivery. Normally this is the cursor's position. If a restore
+    /// of the cluster has discarded it, this is the last delivered position that survived the restore.
     pub(super) fn resume_in(self, statement: &Statement) -> io::Result<Outbound> {
         Ok(self.resume_in_log(&statement.postings)?.max(self.resume_in_log(&statement.further)?))
     }
@@ -39,8 +39,9 @@ impl Cursor {
         let confirmed =
             log.partition_point(&|entry| entry.position() > self.position || entry.at() > self.at)?;
         let Some(last) = confirmed.checked_sub(1) else { return Ok(Outbound(0)) };
-        // Fail while the node is still rebuilding that part of its history. Entries removed by retention are
-        // reported by `Delivery` instead.
+        // Fail if this node lacks the last delivered record, as it does while rebuilding its history. A
+        // record that retention has removed is not an error here: `Delivery` notifies the receiver of such
+        // removals.
         log.check_kept(log.skip_removed(last))?;
         Ok(log.get(last)?.map_or(self.position, |entry| entry.position()))
     }

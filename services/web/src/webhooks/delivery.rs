@@ -43,8 +43,8 @@ impl Delivery {
     pub(super) async fn run(self) {
         let wakeup = Arc::<Notify>::default();
         self.app.channels.channel(Topic::Postings(self.receiver.participant)).subscribe(&wakeup);
-        // Wait until the node has caught up. Otherwise a cursor that is ahead of the node would be mistaken
-        // for a loss of history.
+        // Wait until the node has caught up. Otherwise a saved cursor that is ahead of the node's state would
+        // look as if a restore had discarded its position, and postings would be delivered again.
         while !self.app.progress.is_current(self.app.clock.now()) {
             tokio::time::sleep(POLL_INTERVAL / 10).await;
         }
@@ -96,7 +96,8 @@ impl Delivery {
         let mut rest = &views[..];
         for (&position, &at) in &times {
             let cursor = Cursor { position, at };
-            // A position may hold only rejections, which have no view and are not sent.
+            // Some log positions have only records of rejected requests. Those are absent from `views`, so no
+            // message is sent for such a position.
             let (views, later) = rest.split_at(rest.partition_point(|view| view.seq == position.0));
             if !views.is_empty() {
                 self.deliver(cursor, POSTINGS, views, &mut confirmed).await;
@@ -110,8 +111,9 @@ impl Delivery {
         Ok(page.has_more || !times.is_empty())
     }
 
-    /// Sends one message, retrying until the receiver acknowledges it. `unstored` is the unsaved progress
-    /// before this message, which is saved on the first failure.
+    /// Sends one message, retrying until the receiver acknowledges it. `unstored` is the cursor of the
+    /// earlier messages that were acknowledged but not yet saved to disk. It is saved on the first failure,
+    /// since the retries may take long.
     async fn deliver(
         &self,
         cursor: Cursor,
@@ -123,7 +125,7 @@ impl Delivery {
             (&self.receiver, &self.app.configuration.name);
         let (seq, at) = (cursor.position.0, cursor.at.0);
         // The message id is the same at every web node, so receivers can deduplicate. It includes the time,
-        // so a position reused after a loss of history gets a new id.
+        // so a log position that is reused after a restore of the cluster gets a new id.
         let hash = blake3::hash(format!("{cluster} {participant} {seq} {at}").as_bytes());
         let id = format!("msg_{}{}", &hash.to_hex()[..32], if kind == REMOVED { "_removed" } else { "" });
         let time = jiff::Timestamp::from_nanosecond(at.into())

@@ -251,8 +251,8 @@ impl Annotations {
     }
 }
 
-/// Converts the postings that change a balance to their API representation, including their stored details.
-/// The caller must not hold the state lock.
+/// Converts postings to their API representation, skipping those that change no balance. Their details, such
+/// as metadata and long ids, are read from a separate history log. The caller must not hold the state lock.
 ///
 /// # Errors
 /// The node lacks the details, or their file cannot be read.
@@ -286,7 +286,8 @@ pub(crate) fn entry_views(app: &App, entries: &Entries) -> io::Result<Vec<Postin
     Ok(views)
 }
 
-/// For a post, void or expiry, the details that were attached to the original hold.
+/// If the posting `end` records the post, void or expiry of a hold, reads the details (metadata, reference
+/// and so on) that were stored with that hold.
 pub(super) fn details_of_hold(app: &App, details: &DetailsLog, end: &Posting) -> io::Result<Option<Details>> {
     let is_end = matches!(end.kind, PostingKind::Post | PostingKind::Void | PostingKind::Expire);
     let Some(number) = { end.held }.checked_sub(1).filter(|_| is_end) else { return Ok(None) };
@@ -392,8 +393,8 @@ impl PostingView {
         }
     }
 
-    /// Converts a posting. Returns `None` for a record that changes none of the log owner's balances, such as
-    /// a rejection.
+    /// Converts a posting to its API representation. A participant's postings also include records that
+    /// change none of its balances, such as rejections; for those, returns `None`.
     pub(crate) fn of(posting: &Posting, state: &ExchangeState) -> Option<Self> {
         let kind = match posting.kind {
             PostingKind::Deposit => PostingType::Deposit,
@@ -606,8 +607,8 @@ impl TransferView {
         };
         let posted = end.filter(|end| end.kind == PostingKind::Post && has_arrived != Some(false));
         let reason = end.map_or(first.reason, |end| end.reason);
-        // Drop `LinkedFailed` to match the group's original response, which gave the reason of the operation
-        // at fault.
+        // `LinkedFailed` means that another operation of the same atomic group was rejected. Ignore that
+        // detail, to match the group's original response, which gave the reason of the operation at fault.
         let detail = first.rejection_detail().filter(|detail| *detail != RefusalDetail::LinkedFailed);
         let problem = match (has_arrived, RejectReason::try_read_from_bytes(&[reason]), detail) {
             (Some(false), ..) => Some(super::problems::returned()),

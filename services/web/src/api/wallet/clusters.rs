@@ -1,4 +1,5 @@
-//! The coordinators' endpoints for transfers between clusters that are not linked.
+//! The endpoints for coordinators, the services that carry transfers from one cluster to another. These are
+//! for clusters without a link between them; linked clusters use the `links` module.
 //!
 //! A coordinator lists the transfers in flight, credits each in the destination cluster, and then posts or
 //! voids it here. Both steps use the transfer's `credit_id` as their idempotency key, so coordinators can
@@ -54,7 +55,8 @@ pub(crate) struct SentTransfer {
 }
 
 impl SentTransfer {
-    /// Returns `None` if the transfer's local credit account is not named after another cluster.
+    /// Converts an open cross-cluster transfer for the API. The destination cluster is derived from the name
+    /// of the local transit account (`via`). Returns `None` if that name refers to no cluster.
     fn of(state: &ExchangeState, sent: &OpenTransfer) -> Option<Self> {
         Some(Self {
             credit_id: sent.credit_id.to_string(),
@@ -174,8 +176,8 @@ pub(in crate::api) async fn void_sent(
     let mut fields = read_body(&body)?;
     let refusal = fields.text("refusal")?;
     fields.finish()?;
-    // Void the transfer even if this node does not know the code. The payer must get the money back
-    // regardless.
+    // Translate the other cluster's error code into a reject reason. If the code is unknown, void the
+    // transfer without a reason: the payer must get the money back regardless.
     let reason = refusal.and_then(|code| match &*code {
         "maxBalanceExceeded" => Some(RejectReason::OutOfRange),
         "transitAccount" => Some(RejectReason::AccountNotPermitted),
@@ -276,8 +278,9 @@ pub(in crate::api) async fn cancel(
 
 /// Consumes an idempotency key if it is still unused, so that no later request can execute under it.
 ///
-/// This sends a void that names its own id as the hold. No such hold can exist, so the rejection is final. It
-/// works even for a participant that is stopped or has no account.
+/// To do so, it sends a request with this id to void a hold with the same id. No such hold can exist, so the
+/// engine rejects the request permanently, which consumes the id. This works even for a participant that is
+/// stopped or has no account.
 async fn use_up(app: &App, trader: Trader, id: ClOrdId) -> Result<(), Problem> {
     let void = Resolve { id, hold: id, amount: Money(0), action: HoldAction::Void, reserved: [0; 7] };
     match send(app, trader, &OwnedOperation::new(&void)).await?.result {

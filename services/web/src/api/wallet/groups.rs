@@ -61,7 +61,7 @@ pub(super) fn count(app: &App, trader: Trader, list: &'static str, items: usize)
         let detail = format!("a key may send {most} requests a second, and so at once: split these {count}");
         return Err(Problem::rule(list, Code::InvalidField, detail));
     }
-    // Admission has already charged one for the HTTP request itself.
+    // Charge one item less, because the HTTP request itself was charged on arrival.
     trader.count(app, count - 1)
 }
 

@@ -66,7 +66,7 @@ impl HoldsPage {
         Self::new(state, holds, None)
     }
 
-    /// The holds that anyone has placed towards an account.
+    /// A page of the open holds that would pay into `payee`, whoever placed them.
     pub(crate) fn towards(state: &ExchangeState, payee: AccountId, paging: Paging) -> Result<Self, Problem> {
         let (holds, next) = state.wallet.holds.towards(payee, Outbound(paging.before), paging.limit);
         Self::new(state, holds, next.map(|next| next.0))

@@ -1,7 +1,9 @@
-//! The endpoints that coordinators and repairs use for transfers between linked clusters. The `transit` crate
-//! defines the messages and their meaning.
+//! The endpoints for transfers between linked clusters. They are used by coordinators, the services that
+//! carry such transfers, and by repairs, which reconcile two clusters after one was restored. The `transit`
+//! crate defines the messages and their meaning.
 //!
-//! Results carry a position that identifies the log's history, so that a coordinator can detect when a
+//! Results carry a log position together with a history id, which identifies this cluster's log in the
+//! current epoch. A restored cluster always continues under a new id. A coordinator can thus detect that a
 //! restore has undone something that it relied on.
 
 use super::answers::is_owned;
@@ -34,7 +36,8 @@ use wire::terms::Overdraft;
 use wire::{AccountId, AccountName, ClOrdId, CurrencyCode, CurrencyId, Money, Outbound, ParticipantId};
 use zerocopy::TryFromBytes;
 
-/// The path for executing coordinator steps. It has the same body size limit as a batch.
+/// The path of the endpoint at which a coordinator executes steps of cross-cluster transfers. It has the same
+/// body size limit as the batch endpoint.
 pub(in crate::api) const STEPS_PATH: &str = "/v1/wallet/links/steps";
 
 /// A view of the state that is restricted to one participant's accounts.
@@ -93,7 +96,8 @@ fn money_of(state: &ExchangeState, currency: CurrencyId, units: Money) -> (Amoun
     known.map(|currency| (Amount::new(units, currency.decimals), currency.code)).unwrap_or_default()
 }
 
-/// Reconstructs a cross-cluster transfer request from its `Sent` posting, without its attachments.
+/// Reconstructs a cross-cluster transfer request from the `Sent` posting that recorded it. Optional data such
+/// as metadata is stored separately, and is not included.
 fn remittance(state: &ExchangeState, sent: &Posting) -> Remittance {
     let (amount, currency) = money_of(state, sent.currency, sent.amount);
     Remittance {
@@ -109,7 +113,8 @@ fn remittance(state: &ExchangeState, sent: &Posting) -> Remittance {
     }
 }
 
-/// The in-memory data of an open cross-cluster transfer, with its posting and request if this node has them.
+/// An open cross-cluster transfer, copied from the state: its entry for the coordinator's listing and, if
+/// this node has it, the `Sent` posting with the request reconstructed from that posting.
 type Open = (Listed, Option<(Posting, Remittance)>);
 
 fn open_of(state: &ExchangeState, transfer: &OpenTransfer) -> Open {
@@ -121,8 +126,9 @@ fn open_of(state: &ExchangeState, transfer: &OpenTransfer) -> Open {
     (Listed { credit_id, seq: event.0, amount, request, is_repair: false }, posting)
 }
 
-/// Completes a listed transfer with its full request. If this node lacks that history, the transfer is listed
-/// anyway, so that it is not delayed.
+/// Adds the full original request, whose details are read from the history, to a transfer that is being
+/// listed for a coordinator. If this node lacks that history, the transfer is listed without those details,
+/// so that it is not delayed.
 fn with_request((listed, posting): Open, details: &DetailsLog) -> Listed {
     let whole = posting.and_then(|(posting, request)| {
         Some(request.with_attachments(details.read(&posting).ok()?.attachments()))
@@ -159,8 +165,8 @@ pub(in crate::api) async fn poll(
             format!("name at most {MAX_PARTNERS} clusters, each once"),
         ));
     }
-    // This POST is really a read, so it needs read-your-writes: a repair must see the effects of its own
-    // steps.
+    // This POST is really a read, so wait until the state reflects all earlier responses (read your writes).
+    // A caller that is repairing a link must see the effects of the steps that it has just executed.
     crate::answered::AnsweredOrders::arrived(&app).await;
     let (mut listing, pages, details) = {
         let state = app.state();
@@ -230,7 +236,7 @@ pub(in crate::api) async fn steps(
     if !(1..=most).contains(&steps.len()) {
         return Err(Problem::rule("steps", Code::InvalidField, format!("send 1 to {most} steps at once")));
     }
-    // Admission has already charged one for the HTTP request itself.
+    // Charge each step to the rate limit, less one, because the HTTP request itself was charged on arrival.
     trader.count(&app, steps.len() as u32 - 1)?;
     let prepared: Vec<_> = {
         let state = app.state();
@@ -261,8 +267,10 @@ fn operation_of(bytes: &[u8]) -> Result<OwnedOperation, Outcome> {
     operation.as_ref().map(OwnedOperation::of).ok_or_else(|| Outcome::refused(RejectReason::OutOfRange))
 }
 
-/// Converts a step's report into its result, looking up the id's first use if necessary. `late` records a
-/// timeout in waiting for events, so that the remaining steps fail at once instead of each waiting again.
+/// Converts the gateway's report on one coordinator step into the step's result. Some rejections can be
+/// interpreted only by looking up the request that first used the step's id, for which this node must wait
+/// for the report's event. If that wait times out, the error is stored in `late`, so that the request's
+/// remaining steps fail at once instead of each waiting again.
 async fn result_of(
     app: &App,
     trader: Trader,
@@ -283,8 +291,9 @@ async fn result_of(
         late.clone().map_or(Ok(()), Err)?;
         let (operation, owner) = (operation.get(), owner_of(&app.state(), trader));
         let used = used_id(app, operation.booked_for().unwrap_or(owner), operation.id(), step.via())?;
-        // Trust the lookup only if this node's state contains the report's position. After a restore, it may
-        // still hold the lost history.
+        // Trust the lookup of the id only if this node's log contains the event that the gateway reported.
+        // Just after a restore of the cluster, this node's state may still reflect events that the restore
+        // discarded.
         let state = app.state();
         if position.is_some_and(|position| state.wallet.sent.links.has(position, state.place.outbound)) {
             return Ok(StepResult { outcome: step.outcome_of_used(&operation, reason, used), position });
@@ -332,8 +341,9 @@ fn paid_entry(app: &App, posting: &Posting, details: &DetailsLog) -> Result<Entr
     ))
 }
 
-/// The entry for a post into a transit account. Returns `None` if the post resolved an ordinary hold instead
-/// of a cross-cluster transfer.
+/// Builds the listing entry for an outgoing cross-cluster transfer that was posted to the transit account,
+/// the local account that stands for the other cluster. Returns `None` if `post` resolved an ordinary hold
+/// instead.
 fn posted_entry(
     app: &App,
     post: &Posting,

@@ -30,7 +30,9 @@ impl KnownTransfer {
     pub(super) fn at(log: &LogView<Posting>, number: u64, first: Posting) -> io::Result<Self> {
         let postings = if first.legs > 1 { log.range(number, first.legs.into())? } else { vec![first] };
         let is_paid = matches!(first.kind, PostingKind::Transfer | PostingKind::Post);
-        // Look two records ahead, because a custodian's copy may lie between the debit and the credit.
+        // Search the next two records for the credit posting. It usually follows the debit directly, but if
+        // the requester is a custodian (a participant that may pay from others' accounts), its own copy of
+        // the debit may lie in between.
         let later = if is_paid { log.range(number + 1, 2)? } else { Vec::new() };
         let is_credit = |posting: &Posting| {
             (posting.event, posting.account, posting.id, posting.hold)
@@ -67,7 +69,8 @@ impl KnownTransfer {
             (view.refusal, view.detail) = (Some(problem.code), Some(problem.detail));
         }
         if first.kind == PostingKind::Executed {
-            // This kind of record stores only the hash of a long id, so echo the client's string.
+            // An `Executed` posting stores only the hash of a long id, so return the id as the client wrote
+            // it.
             asked.clone_into(&mut view.transaction_id);
         }
         if let Some((id, end)) = view.resolved_by.as_mut().zip(self.end.as_ref()) {
@@ -129,8 +132,8 @@ pub(super) fn find_with_position(
     find().map(|known| (known, position)).map_err(|error| history_unavailable(&error))
 }
 
-/// Finds the original postings of retried requests. A batch's postings are consecutive, so the record after
-/// the last match is tried before the index.
+/// Finds the original postings of retried requests. When a whole batch is retried, its original postings are
+/// consecutive, so the record after the previous match is tried first, and the index only if that fails.
 pub(super) struct Repetitions {
     owner: ParticipantId,
     log: LogView<Posting>,

@@ -2,7 +2,8 @@
 //!
 //! A web node's state lags behind the log. Responses therefore report the log position that they reflect, and
 //! a client can demand a minimum position (`min_seq`) or a linearizable read (`consistent`). For the latter,
-//! the node sends a probe through the log and waits until it has applied the probe's event.
+//! the node sends a probe (a request without effect) through the log and waits until it has applied the
+//! probe's event.
 
 use super::{requests, submit};
 use crate::api::fields::Fields;
@@ -61,21 +62,24 @@ impl Freshness {
     }
 }
 
-/// The identity of the log's history up to the node's position. A reader stores it with its position, because
-/// a restored cluster uses the same positions again. There is none before rules version 6.
+/// The `history` token for this node's current log position. A cluster that was restored from a backup reuses
+/// positions, so a client stores this token with its position to tell the old log from the new one. Returns
+/// `None` before rules version 6.
 pub(crate) fn history_of(state: &ExchangeState) -> Option<String> {
     let history = state.wallet.sent.links.position(state.place.outbound).history;
     (history != Token(0)).then(|| history.into())
 }
 
-/// Reads the field `history` of a request that continues after a position.
+/// Parses the optional field `history`: the token that a client received with a log position, and sends back
+/// when it resumes reading from there.
 pub(crate) fn read_history(fields: &mut Fields) -> Result<Option<Token>, Problem> {
     let invalid = |_| Problem::field("history", "history must be the 16 digits that came with the position");
     fields.text("history")?.map(|text| Token::try_from(text.to_string()).map_err(invalid)).transpose()
 }
 
-/// Fails if a restore has undone a reader's position. Without the reader's `history` token, this is
-/// detectable only while the position is beyond the end of the log.
+/// Fails if a restore of the cluster has discarded the log position `seq`, from which a client wants to
+/// resume reading. `history` is the token that the client received with that position. Without it, the loss
+/// is detectable only until the restored log has grown past `seq` again.
 pub(crate) async fn check_not_lost(
     app: &App,
     trader: Trader,
@@ -90,7 +94,7 @@ pub(crate) async fn check_not_lost(
                 .map_or(seq <= last.0, |history| state.wallet.sent.links.has(Position { history, seq }, last))
     };
     if !is_known() {
-        // The reader may come from a web node that is ahead of this one.
+        // The client may have got its position from a web node that is ahead of this one, so catch up first.
         catch_up(app, trader).await?;
     }
     let detail = "the exchange's log does not have this position. If the exchange was restored, some of what you have read is lost: \
@@ -138,24 +142,27 @@ pub(crate) async fn wait_for_time(
         return Err(Problem::rule(field, Code::InvalidTime, detail));
     }
     sleep(ahead).await;
-    // An idle log has no later event to advance its time. The probe creates one.
+    // The log's time advances only with events. In case the cluster is idle, `catch_up` creates an event by
+    // sending a request without effect.
     catch_up(app, trader).await?;
     let then = format!("the log has not passed the time of {field} yet; retry later");
     if has_passed() { Ok(()) } else { Err(Problem::not_current(&app.progress, app.clock.now(), &then)) }
 }
 
-/// When the last successful probe was sent, and the event that it produced.
+/// When the last successful probe (a no-op request that serves as a read barrier) was sent, and the number of
+/// the event that it produced.
 type LastProbe = Option<(Instant, Outbound)>;
 
-/// The consistency probes of each API key. Only one is in flight at a time, and it serves all reads that
-/// began before it was sent.
+/// Each API key's last probe, a no-op request sent through the log to make a read linearizable. A key has at
+/// most one probe in flight, which serves all of its reads that began before the probe was sent.
 #[derive(Debug, Default)]
 pub(crate) struct Probes(Mutex<BTreeMap<SessionId, Arc<tokio::sync::Mutex<LastProbe>>>>);
 
 /// A read barrier: waits until the state includes everything that any node had acknowledged before this call.
 ///
-/// A probe sent now is sequenced after all those writes, whichever sequencer leads and however far the
-/// loggers lag. Waiting for the probe's event is therefore sufficient, and does not rely on clocks.
+/// It sends a probe, a request without effect. A probe sent now is sequenced after all those writes,
+/// whichever sequencer leads and however far the loggers lag. Waiting for the probe's event is therefore
+/// sufficient, and does not rely on clocks.
 pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
     let began = Instant::now();
     let last = Arc::clone(

@@ -85,8 +85,9 @@ fn end_hold(
     Ok(OwnedOperation::new(&batch::Resolve { id, hold, amount, action, reserved: [0; 7] }))
 }
 
-/// Returns the request that resolved a hold, if it had the same effect as `asked`. Returns `None` if this
-/// node still sees the hold as open, and an error if it was resolved differently.
+/// Checks whether the hold that `asked` wants to post or void has already been resolved in the same way, and
+/// if so returns the request that resolved it. Returns `None` if this node still sees the hold as open, and
+/// an error if it was resolved differently.
 pub(super) fn same_end(
     app: &App,
     trader: Trader,

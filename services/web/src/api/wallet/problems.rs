@@ -141,7 +141,8 @@ pub(super) fn rejected(
             let text = "this transfer was reversed before, by a request with other fields";
             return Problem::new(StatusCode::CONFLICT, Code::AlreadyReversed, text);
         }
-        // Blame no field: a reversal request has none of those named below.
+        // Return without naming a field at fault. The code below names fields of a transfer request, such as
+        // `from_account`, which a reversal request does not have.
         let text = format!("the money cannot be moved back: {}", problem.detail);
         return problem.saying(text);
     }
@@ -249,8 +250,9 @@ pub(super) fn overtook_its_hold() -> Problem {
     unknown_transfer().saying(detail)
 }
 
-/// The error for a credit that the destination cluster rejected. A void carries only the reason, but a credit
-/// can fail in so few ways that the detail can be inferred.
+/// The error for a cross-cluster transfer that the destination cluster refused to credit. The command that
+/// voids the transfer here carries only the reject reason, without the detail code. A credit can fail in so
+/// few ways that the detail can be inferred from the reason.
 pub(super) fn of_other_cluster(reason: RejectReason) -> Problem {
     match reason {
         RejectReason::OutOfRange => with_detail(reason, Some(RefusalDetail::UpperBound)),
@@ -262,7 +264,8 @@ pub(super) fn of_other_cluster(reason: RejectReason) -> Problem {
     }
 }
 
-/// The error for a cross-cluster transfer whose money a repair has returned to the payer.
+/// The error for a cross-cluster transfer that the destination cluster lost in a restore, and rejected when
+/// it was resent. The money has been returned to the payer.
 pub(super) fn returned() -> Problem {
     let detail = "the other cluster has lost the credit, and rejected it when it was sent again: the money was returned";
     Problem::new(StatusCode::UNPROCESSABLE_ENTITY, Code::Rejected, detail)

@@ -83,7 +83,8 @@ impl Moment {
     }
 }
 
-/// The account with this name, if the key's owner has it or is a custodian.
+/// The account with this name, if the API key may read it. A key may read its owner's accounts or, if that
+/// owner is a custodian, any account.
 fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<AccountId, Problem> {
     let name = requests::account("account", name).map_err(|_| problems::unknown_account())?;
     let is_custodian = state.wallet.custodians.contains(&owner_of(state, trader));
@@ -171,8 +172,8 @@ async fn find_accounts(
                 return (page, None);
             }
         }
-        // Charge an eighth of a record per name, since comparing a name is much cheaper than reading a
-        // record.
+        // The read rate limit charges searches by the number of history records read. Count eight scanned
+        // account names as one record, since comparing a name is much cheaper.
         charge_search(app, trader, AT_ONCE as u64 / 8);
         tokio::task::yield_now().await;
     }

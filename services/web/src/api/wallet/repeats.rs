@@ -26,8 +26,9 @@ pub(super) fn is_same(
     if let Some((stored, present)) = known.and_then(KnownTransfer::fingerprint).zip(fingerprint) {
         return stored == present;
     }
-    // Without a fingerprint, the original predates rules version 6. It cannot have been linked or have had
-    // these attachments.
+    // There is no request hash (fingerprint) to compare, so the original predates rules version 6. Atomic
+    // groups, metadata, value dates and reversals did not exist then, so an operation that uses one is not a
+    // retry.
     let compared = [AttachmentKind::Metadata, AttachmentKind::ValueDate, AttachmentKind::Reverses];
     if operation.is_linked || compared.iter().any(|kind| operation.attachments.get(*kind).is_some()) {
         return false;
@@ -40,7 +41,8 @@ pub(super) fn is_same(
     }
 }
 
-/// Compares an operation field by field with postings that have no fingerprint.
+/// Whether this operation could have produced these postings, judged field by field. This recognises retries
+/// of requests from before rules version 6, whose postings store no hash of the request.
 fn could_have_caused(state: &ExchangeState, operation: &Operation<'_>, postings: &[Posting]) -> bool {
     let Some(first) = postings.first() else { return false };
     let paid = Money(-{ first.amount }.0);
@@ -49,8 +51,8 @@ fn could_have_caused(state: &ExchangeState, operation: &Operation<'_>, postings:
         (first.currency, first.code, first.reference) == (currency, code, reference)
     };
     match operation.action {
-        // A rejection records only its reason, so there is nothing to compare. The retry is rejected either
-        // way.
+        // The original request was rejected, and its posting records only the reason, so there is nothing to
+        // compare. Treat the operation as a retry; it is rejected either way.
         _ if first.kind == PostingKind::Rejected => true,
         Action::Transfer(terms) => {
             let timeout = Nanos(u64::from(terms.timeout) * Nanos::SECOND.0);

@@ -63,7 +63,8 @@ pub(super) enum Request {
 }
 
 impl Request {
-    /// The full string of [`Self::shown_id`].
+    /// The id that the response reports for this request, as the client wrote it. [`Self::shown_id`] holds
+    /// only the hash of a long id.
     pub(super) fn shown_string(&self) -> SmolStr {
         let attached = match self {
             Self::Ready(operation) => operation.get().attachments,
@@ -86,8 +87,8 @@ impl Request {
 /// A post or void.
 pub(super) struct HoldEnd {
     pub(super) id: ClOrdId,
-    /// Whether the client chose `id`. If so, another request that resolved the hold in the same way does not
-    /// count as an earlier attempt of this one.
+    /// Whether the client gave this post or void an id of its own. If so, only a request with that id counts
+    /// as an earlier attempt. Otherwise, any request that resolved the hold in the same way does.
     pub(super) has_own_id: bool,
     pub(super) hold: ClOrdId,
     pub(super) action: HoldAction,
@@ -158,9 +159,11 @@ impl Unread {
             strings.add_string(string.as_bytes());
         }
         let (own, header) = match kind {
-            // These ids are derived from the earlier request that is being reversed or posted.
+            // The client does not choose the id of a reversal, or of the post of a cross-cluster transfer. It
+            // is derived from the transfer that the request refers to.
             Kind::Reverse | Kind::PostSent => (None, None),
-            // Without `hold_id`, `transaction_id` names the hold.
+            // A post or void has an id of its own only if both fields are given. Without `hold_id`,
+            // `transaction_id` is the id of the hold.
             Kind::Post | Kind::Void if !fields.has("hold_id") => (None, None),
             Kind::Post | Kind::Void if !fields.has(TRANSACTION_ID) => (None, None),
             _ => {
@@ -198,8 +201,8 @@ impl Unread {
         Self::new(kind, &HeaderMap::new(), fields)
     }
 
-    /// Parses the remaining fields. `spare` becomes the id if the client gave none and this kind does not
-    /// require one.
+    /// Parses the request's remaining fields. `spare` is a generated id, used if the client gave none and
+    /// this kind of request does not require one.
     pub(super) fn read(mut self, app: &App, trader: Trader, spare: ClOrdId) -> Result<Request, Problem> {
         let (own, strings) = (self.id, std::mem::take(&mut self.strings));
         let needs_strings = |request: &Request| match request {

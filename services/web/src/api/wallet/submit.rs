@@ -24,7 +24,8 @@ use wire::batch::{Action, RefusalDetail};
 use wire::event::RejectReason;
 use wire::{CurrencyId, Nanos};
 
-/// What happens to the operations that follow one with a retryable rejection.
+/// When one operation of a batch is rejected as retryable, this decides what happens to the operations after
+/// it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Order {
     /// The later operations are executed regardless.
@@ -90,8 +91,9 @@ async fn submit_as_messages(
         let state = app.state();
         let is_answer = matches!(report.result, LedgerResult::Rejected { .. })
             || request.was_executed_as(&report, |name| state.wallet.find(&state.ledger, name));
-        // A mismatch means that the report belongs to an earlier request with the same id, whose client
-        // stopped waiting.
+        // Reports are matched to requests by id alone. If this one describes a different operation, it
+        // belongs to an earlier request with the same id, whose client stopped waiting. Report the id as
+        // reused.
         if is_answer { Ok(report) } else { Err(problems::reused()) }
     };
     requests.into_iter().map(result).collect()
@@ -166,8 +168,8 @@ pub(super) async fn execute(
     check(app, trader, operation, send(app, trader, operation).await?).await
 }
 
-/// Returns the completed report of a standalone operation if it was executed, or else its rejection as an
-/// error.
+/// Interprets the report of a single operation outside any group, turning a rejection into an error. If the
+/// operation was a retry, the returned report has the original outcome filled in.
 pub(in crate::api) async fn check(
     app: &App,
     trader: Trader,
@@ -202,7 +204,8 @@ pub(super) struct Checker<'a> {
 }
 
 impl<'a> Checker<'a> {
-    /// Creates a checker. If any of these reports needs the state, first waits for their events.
+    /// Creates a checker for these reports. If interpreting any of them requires a lookup in this node's
+    /// state, first waits until the state has applied the reports' events.
     pub(super) async fn after<'r>(
         app: &'a App,
         trader: Trader,
@@ -246,8 +249,8 @@ impl<'a> Checker<'a> {
     /// postings.
     fn recall(&self, operation: &OwnedOperation, report: &mut LedgerReport) -> Result<(), Problem> {
         match report.result {
-            // The engine has confirmed that this is a retry, so the outcome is correct even if retention has
-            // removed the postings.
+            // The engine has confirmed that this is a retry. Add the original amounts and balances if their
+            // postings can be found. If retention has removed them, the report is still correct without them.
             LedgerResult::Repeated => {
                 let currency = named_currency(operation).and_then(|id| currency(&self.app.state(), id));
                 report.currency = currency.map(|currency| currency.code);
@@ -256,14 +259,15 @@ impl<'a> Checker<'a> {
                     repeats::fill(self.app, &known, report);
                 }
             }
-            // The engine has evicted the id's outcome and no gateway can supply it, so compare the requests
-            // here. This happens only for ids first used before rules version 7.
+            // The engine knows that the id was used, but has evicted the original request, and no gateway can
+            // supply it. Use this node's postings to tell a retry from a different request with the same id.
+            // This happens only for ids first used before rules version 7.
             LedgerResult::Rejected { reason: RejectReason::DuplicateClOrdId, .. } => {
                 self.require_events()?;
                 let known = find_transfer(self.app, self.trader, operation.id())?;
                 if known.is_none() && report.detail == Some(RefusalDetail::LinkedFailed) {
-                    // The duplicate id belongs to another operation of the chain, so leave this report as it
-                    // is.
+                    // This operation's own id is unused. It failed only because another operation of its
+                    // atomic group has a duplicate id, so leave its report unchanged.
                 } else if !repeats::is_same(
                     &self.app.state(),
                     &operation.get(),

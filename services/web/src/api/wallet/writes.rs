@@ -129,7 +129,8 @@ struct Run<'a> {
     operations: Vec<OwnedOperation>,
     /// The ids of the queued operations.
     ids: HashSet<ClOrdId, FxSeededState>,
-    /// Whether the state is known to include all that other web nodes had acknowledged when this run began.
+    /// Whether this node's state is known to include every write that any web node had acknowledged when this
+    /// HTTP request began.
     has_caught_up: bool,
     /// Set once a write has failed in a way that the client must retry. Later writes may depend on it, so
     /// they are not sent.
@@ -141,7 +142,8 @@ impl<'a> Run<'a> {
         let is_outdated = |chain: &Result<_, Fault>| {
             chain.as_ref().is_err_and(|fault| prepare::may_be_outdated(&fault.problem))
         };
-        // The same id cannot be in flight twice, so flush the first request before queueing the second.
+        // Two operations with the same id cannot be in flight at once. If this write reuses the id of a
+        // queued one, send the queue and wait for its results first.
         if write
             .requests()
             .iter()
@@ -151,8 +153,9 @@ impl<'a> Run<'a> {
         }
         let mut chain = self.chain(write);
         if is_outdated(&chain) {
-            // The referenced request may still be queued in this run, or may have gone through another web
-            // node. Flush, catch up and try again.
+            // This write refers to an earlier request, such as a hold, whose effect this node has not seen.
+            // That request may still be in the queue, or may have gone through another web node. Send the
+            // queue, catch up with the log and try again.
             self.flush().await;
             chain = self.catch_up().await.map_err(Fault::from).and_then(|()| self.chain(write));
         }
@@ -201,8 +204,9 @@ impl<'a> Run<'a> {
         Ok(chain)
     }
 
-    /// The response to a post or void without its own id, if its hold is already resolved. A hold is resolved
-    /// only once, so the request counts as a retry if it asks for the same result.
+    /// Handles a post or void that has no idempotency key and whose hold is already resolved. A hold is
+    /// resolved only once, so the request counts as a retry if it asks for the same result, and fails
+    /// otherwise. Returns `None` for any other write.
     fn ended_before(&self, write: &Write, chain: &[OwnedOperation]) -> Option<Result<Answer, Problem>> {
         let (Write::Single(Request::EndHold(end)), [operation]) = (write, chain) else { return None };
         let Action::Resolve(asked) = operation.get().action else { return None };
@@ -282,7 +286,8 @@ impl<'a> Run<'a> {
             (Action::Resolve(asked), Err(problem)) if problem.code == Code::HoldFinished => {
                 checker.require_events()?;
                 prepare::check_not_overtaken(self.app, self.trader, asked)?;
-                // Called for its error, which distinguishes an unknown hold from a resolved one.
+                // The engine gives the same rejection for a hold that never existed and one that is already
+                // resolved. This lookup is made only for its error, which tells the two apart.
                 prepare::same_end(self.app, self.trader, asked)?;
                 return self.ended_before(write, chain).unwrap_or(Err(problem));
             }

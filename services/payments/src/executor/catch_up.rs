@@ -14,7 +14,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// When catch-up begins, the executor pauses all work for up to this long while the provider's lists of
-/// refunds, disputes and so on are read. Reading them usually takes a fraction of this time.
+/// refunds, disputes and so on are read. Reading them usually takes a fraction of this time. The first
+/// attempt to read the checkout sessions is awaited without this limit.
 const HEAD_START: Duration = Duration::from_secs(5);
 /// The initial and maximum backoff after a failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);

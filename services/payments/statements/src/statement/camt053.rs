@@ -47,7 +47,8 @@ struct Reader {
 /// The relevant fields of one transaction (`TxDtls`) within an entry.
 struct Transaction {
     line: usize,
-    /// The transaction's amount. A parse error is deferred, because it matters only if the entry is booked.
+    /// The transaction's amount. A parse error is stored instead of raised, because it matters only if the
+    /// enclosing entry has the status `BOOK`. Other entries are skipped.
     amount: Result<Option<PartAmount>, StatementError>,
     references: Vec<String>,
     texts: Vec<String>,
@@ -249,7 +250,8 @@ fn split_fee(fee: Amount, transactions: &[Transaction], parts: &[Amount], curren
     if let Some(fees) = itemized.filter(|fees| fees.iter().copied().sum::<Amount>() == fee) {
         return fees;
     }
-    // A charge that is listed as a transaction already has its own line, and must not be counted twice.
+    // If one of the batch's transactions is the bank's charge itself, that charge already gets its own line.
+    // Allocate no fee, so that it is not counted twice.
     if parts.contains(&-fee) {
         return vec![Amount::ZERO; parts.len()];
     }

@@ -30,12 +30,13 @@ pub struct Summary {
     pub opening: Option<Amount>,
     /// Its closing balance.
     pub closing: Option<Amount>,
-    /// The net total of the lines that were new when this statement was imported. `None` if it was stored
-    /// before database schema 5.
+    /// The net total of this statement's lines, excluding those that an earlier import already contained.
+    /// `None` if the statement was stored before version 5 of the database schema.
     pub counted: Option<Amount>,
-    /// See [`super::Revision::created`].
+    /// The file's creation time, if the format lets banks send corrections. See [`super::Revision::created`].
     pub created: Option<String>,
-    /// See [`super::Revision::replaces`].
+    /// Whether this statement corrects or deletes what the bank reported earlier for its account and day. See
+    /// [`super::Revision::replaces`].
     pub replaces: bool,
     /// The currencies that its lines were converted from.
     pub converted_from: BTreeSet<Currency>,
@@ -45,7 +46,8 @@ pub struct Summary {
 pub type AccountDay = (String, Currency, Date);
 
 impl Summary {
-    /// The summary of a statement with this digest, before its lines are counted.
+    /// Summarises a statement whose content hash is `digest`. `counted` starts at zero, and is set once the
+    /// statement's lines have been deduplicated.
     #[must_use]
     pub fn of(statement: &Statement, digest: &str) -> Self {
         let revision = statement.revision.as_ref();
@@ -107,7 +109,8 @@ impl Summary {
         are_pages && (self.last == other.last || self.last <= other.first || other.last <= self.first)
     }
 
-    /// Whether `next` begins on this one's last day, with its closing balance.
+    /// Whether `next` continues this statement: it begins on this statement's last day, and opens with this
+    /// statement's closing balance.
     fn leads_to(&self, next: &Self) -> bool {
         self.last == next.first && self.closing.is_some() && self.closing == next.opening
     }
@@ -129,7 +132,7 @@ impl Summary {
     }
 }
 
-/// The latest correction or deletion of each day.
+/// For each account and day, the latest statement by which the bank corrected or deleted its earlier data.
 #[derive(Debug)]
 pub struct Corrections(BTreeMap<AccountDay, Summary>);
 
@@ -206,8 +209,8 @@ pub fn gaps(statements: &[Summary]) -> Vec<Gap<'_>> {
         let apart = neighbours.filter(|((before, _), (next, _))| **next - **before > 1);
         gaps.extend(apart.map(|((_, before), (_, next))| Gap::Missing { before, next, difference: None }));
     }
-    // Skip gaps before statements stored before database schema 5. Their opening balances were not saved, and
-    // the release that imported them already reported those gaps.
+    // Ignore a gap if the statement after it was stored before version 5 of the database schema. Such a
+    // statement has no stored opening balance, and the release that imported it has already reported the gap.
     gaps.retain(|gap| !matches!(gap, Gap::Missing { next, .. } if next.counted.is_none()));
     gaps
 }
@@ -224,8 +227,8 @@ fn in_sequence(mut statements: Vec<&Summary>) -> Vec<&Summary> {
         let mut by_opening = BTreeMap::<Option<Amount>, VecDeque<&Summary>>::new();
         for statement in equals {
             let queue = by_opening.entry(statement.opening).or_default();
-            // A statement that leaves the balance unchanged must come before any that moves on from that
-            // balance.
+            // Among statements with the same opening balance, put those that leave the balance unchanged
+            // first. Once another statement has changed the balance, they would not fit into the chain.
             if statement.opening == statement.closing {
                 queue.push_front(statement);
             } else {
@@ -283,8 +286,8 @@ fn find_at_bank<'a>(sequence: &[&'a Summary], corrections: &Corrections, gaps: &
         let mut last = latest.copied().unwrap_or(first);
         let counted: Option<Amount> = group.iter().map(|statement| statement.counted).sum();
         let reached = first.opening.zip(counted).map(|(opening, counted)| opening + counted);
-        // If several downloads end on the same day, the latest is the one whose closing balance matches all
-        // counted lines.
+        // Several overlapping statements may end on the same day. The most recent of them is the one whose
+        // closing balance equals the group's opening balance plus all its deduplicated lines.
         let ends_there = |statement: &&&Summary| statement.last == last.last && statement.closing == reached;
         let is_corrected = group.iter().any(|statement| corrections.of_day(statement).is_some());
         if let Some(statement) = group.iter().find(ends_there).filter(|_| reached.is_some()) {
@@ -296,12 +299,13 @@ fn find_at_bank<'a>(sequence: &[&'a Summary], corrections: &Corrections, gaps: &
     }
 }
 
-/// The gap between two groups. `before` is the statement that ends the earlier one.
+/// Returns the gap, if any, between two consecutive groups of overlapping statements. `before` is the
+/// statement that ends the `earlier` group.
 fn missing_between<'a>(before: &'a Summary, earlier: &[&Summary], later: &[&'a Summary]) -> Option<Gap<'a>> {
     let next = later[0];
     let difference = next.opening.zip(before.closing).map(|(opening, closing)| opening - closing);
-    // Daily statements and longer downloads are numbered separately, so it is enough for one series to
-    // continue.
+    // A bank numbers its daily statements and its multi-day downloads separately. It is therefore enough for
+    // a statement's number to follow that of any statement in the earlier group.
     let continues = |next: &&Summary| {
         earlier.iter().rev().any(|before| before.format != next.format || has_next_number(before, next))
     };

@@ -188,8 +188,8 @@ impl LineKind {
         (Self::Other, "other"),
     ];
 
-    /// The coarser kind used in a statement's digest. Stored digests and posting ids depend on this mapping,
-    /// so it must not change.
+    /// Maps this kind to the coarser one that goes into a statement's content hash (`Statement::digest`).
+    /// Those hashes are stored, and posting ids are derived from them, so this mapping must not change.
     fn in_digest(self) -> Self {
         match self {
             Self::FailedPayment => Self::Refund,
@@ -242,7 +242,7 @@ pub struct Line {
     pub references: Vec<String>,
     /// The free-text description.
     pub description: String,
-    /// The pay-out that contains it.
+    /// The provider's automatic pay-out to our bank that includes this line, if the report names one.
     pub pay_out: Option<Box<PayOutName>>,
 }
 
@@ -271,7 +271,7 @@ pub struct Statement {
     pub opening: Option<Balance>,
     /// The balance after the last line.
     pub closing: Option<Balance>,
-    /// Its version, if the format has corrections.
+    /// Which version of the day's data this statement is, if its format lets banks correct earlier reports.
     pub revision: Option<Revision>,
     /// The movements in the file's order.
     pub lines: Vec<Line>,

@@ -40,7 +40,8 @@ fn split_tag(line: &str) -> Option<(&str, &str)> {
     is_tag.then_some((tag, value))
 }
 
-/// The line without the SWIFT block in front of it and without control characters around it.
+/// Strips any SWIFT message header (up to `{4:`) from the start of a line, and control characters from both
+/// ends.
 fn strip_block(line: &str) -> &str {
     let line = line.trim_matches(|c: char| c.is_control()).trim_end();
     if line.starts_with('{') { line.split_once("{4:").map_or("", |(_, rest)| rest) } else { line }

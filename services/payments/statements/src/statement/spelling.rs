@@ -65,7 +65,7 @@ fn exact_exponent(cell: &str, currency_digits: usize) -> Option<Amount> {
     Amount::parse(&format!("{whole}{}.{}", &fraction[..exponent], &fraction[exponent..])).ok()
 }
 
-/// A number without currency, blanks and sign: digits and separators only.
+/// A number from a cell, split into its sign and a string of only digits, points and commas.
 struct Digits {
     is_negative: bool,
     text: String,
@@ -241,7 +241,8 @@ pub fn parse_amount(cell: Cell<'_>, sign: DecimalSign) -> Result<Amount, Stateme
     let (whole, fraction) = number.text.split_once(point).unwrap_or((&number.text, ""));
     let mut groups = whole.split(group);
     let first = groups.next().unwrap_or_default();
-    // Indian numbers have groups of two digits before the last one.
+    // Accept digit groups of two as well as three, for Indian notation such as `12,34,567`. The last group
+    // always has three digits.
     let groups: Vec<&str> = groups.collect();
     let is_grouped = groups.iter().all(|group| matches!(group.len(), 2 | 3))
         && groups.last().is_none_or(|last| last.len() == 3 && (1..=3).contains(&first.len()));
@@ -299,7 +300,7 @@ fn written(cell: &str) -> Option<Written> {
             Some(Written::Slashes(small(first)?, small(second)?, year(third)?))
         };
     }
-    // "24 Dec 2026", "24-Dec-26", "Dec 24, 2026"
+    // Finally, try dates with a month name, such as "24 Dec 2026", "24-Dec-26" or "Dec 24, 2026".
     let words: Vec<&str> =
         cell.split([' ', '-', ',', '/', '.']).filter(|word| !word.is_empty()).take(3).collect();
     let [first, second, third] = words[..] else { return None };

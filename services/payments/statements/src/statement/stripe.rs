@@ -15,7 +15,7 @@ const FEE: Names = &["fee", "fees"];
 const NET: Names = &["net"];
 const CURRENCY: Names = &["currency"];
 const CREATED: Names = &["createdutc", "created", "effectiveatutc", "effectiveat"];
-/// Only the report "Payouts" has this column.
+/// The effective date column. Only Stripe's "Payouts" report has it, so its presence identifies that report.
 const EFFECTIVE: Names = &["effectiveatutc", "effectiveat"];
 const CUSTOMER_AMOUNT: Names = &["customerfacingamount"];
 const CUSTOMER_CURRENCY: Names = &["customerfacingcurrency"];
@@ -206,7 +206,8 @@ fn line(
         converted = original(paid, paid_in, gross, currency);
     }
     let mut pay_out = None;
-    // A pay-out's own row also carries the pay-out id, but must not count towards its itemized total.
+    // Record which automatic pay-out includes this row, so that the pay-out's rows can be summed. Skip the
+    // row of the pay-out itself, which has the same pay-out id but must not count towards that sum.
     if kind != LineKind::PayOut && !row.text(columns.pay_out).is_empty() {
         let has_date = !row.text(columns.pay_out_date).is_empty();
         let date = has_date.then(|| row.date(columns.pay_out_date, conventions)).transpose()?;
@@ -244,7 +245,8 @@ fn amounts(
             format!("amount {gross} less fee {fee} is not net {net}: the file was changed or damaged"),
         ));
     }
-    // The report "Payouts" shows what leaves the balance as a positive amount.
+    // Stripe's "Payouts" report shows money that leaves the balance as a positive amount, so correct the
+    // signs for that report.
     Ok(match kind {
         LineKind::PayOut if columns.lists_pay_outs => (-gross.abs(), fee.abs()),
         LineKind::ReturnedPayOut if columns.lists_pay_outs => (gross.abs(), -fee.abs()),

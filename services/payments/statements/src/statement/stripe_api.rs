@@ -9,7 +9,8 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Fields of a transaction's source that name the objects it belongs to.
+/// The fields of a balance transaction's `source` object that hold the ids of related objects. These ids
+/// become references of the statement line.
 const RELATED: [&str; 3] = ["payment_intent", "charge", "transfer"];
 
 /// The number of decimal places that Stripe uses for a currency. For some currencies it differs from
@@ -86,8 +87,9 @@ impl Listing {
         Ok(())
     }
 
-    /// Returns one statement per day and currency. Splitting by day keeps the fee postings' ids stable if a
-    /// day is fetched again after a database restore.
+    /// Returns one statement per day and currency. The id of a statement's fee posting is derived from its
+    /// content. Splitting by day means that a day fetched again after a database restore yields the same id,
+    /// so its fees are not booked twice.
     #[must_use]
     pub fn into_statements(self) -> Vec<Statement> {
         let of_day = |((_, currency), mut lines): ((Date, Currency), Vec<Line>)| {

@@ -24,9 +24,11 @@ macro_rules! requests {
             ReferenceData(ReferenceDataRequest),
             /// See [`MarketsRequest`].
             Markets(MarketsRequest),
-            /// See [`DatedRequest`].
+            /// A request that may be a retry, with the time of its first attempt. See [`DatedRequest`].
             Dated {
-                /// An exchange timestamp that the caller obtained before it first sent the request.
+                /// An exchange timestamp that the caller obtained before it first sent the request. Client
+                /// order ids expire with the trading day, so the engine rejects the request if a day has
+                /// ended since then.
                 first_attempt: wire::Nanos,
                 /// An order, a cancel, a replace or a mass cancel.
                 request: Box<Request>,

@@ -162,8 +162,8 @@ impl Client {
     }
 }
 
-/// The error for a request whose driver task has exited. If the request was queued first (`was_taken`), it
-/// may have been sent.
+/// The error for a request that got no result because the client's background task has exited. `was_taken`
+/// means that the request was queued before the exit, so it may have been sent.
 fn ended(was_taken: bool) -> Error {
     if was_taken { Error::Unknown } else { Error::NotSent("the client is closed".into()) }
 }

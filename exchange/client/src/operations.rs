@@ -16,7 +16,8 @@ pub(crate) enum Form {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Size {
     pub(crate) operations: usize,
-    /// The length in the SBE message. `log_bytes` is the length in the log's encoding.
+    /// The operations' length in bytes as sent to the gateway. `log_bytes` is their length as stored in the
+    /// log, which has a separate limit.
     pub(crate) bytes: usize,
     log_bytes: usize,
 }

@@ -35,7 +35,8 @@ enum Work {
 
 struct LedgerWork {
     operations: Operations,
-    /// How many chains have been sent. `sent` is their total size.
+    /// How many of the request's chains (groups of linked operations) have been sent. `sent` is their total
+    /// size.
     sent_chains: usize,
     sent: Size,
     unanswered_batches: usize,
@@ -182,7 +183,8 @@ impl<T> Requests<T> {
         self.sent.push_back(Sent { number, at: now, content });
     }
 
-    /// Returns how many queued chains fit into the next batch, and whether later ones could still join it.
+    /// Returns how many of the queued chains (groups of linked operations) fit into the next batch, and
+    /// whether operations submitted later could still be added to it.
     fn measure_batch(&self) -> (usize, bool) {
         let (mut size, mut chains, mut form) = (Size::default(), 0, None);
         for (_, pending) in self.pending.range(self.next_to_send..) {
@@ -201,8 +203,9 @@ impl<T> Requests<T> {
         (chains, true)
     }
 
-    /// Builds the next batch from as many queued chains as fit, across requests. Returns `None` if the batch
-    /// should wait to fill up.
+    /// Builds the next batch from as many queued chains (groups of linked operations) as fit, possibly from
+    /// several requests. Returns `None` if the batch is not full and enough batches are in flight that it
+    /// should wait for more operations.
     fn next_batch(&mut self) -> Option<Batch> {
         let (mut chains, has_capacity) = self.measure_batch();
         if has_capacity && self.batches >= EAGER_BATCHES {

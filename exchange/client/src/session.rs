@@ -16,8 +16,9 @@ use wire::terms::CancelWhen;
 use wire::{Nanos, SessionId};
 use zeroize::{Zeroize, Zeroizing};
 
-/// Detects a failed gateway host, which never closes its connections. After this much silence with requests
-/// in flight, the client requests a heartbeat. It disconnects if the silence lasts another `PROBE_TIMEOUT`.
+/// After this much silence with requests in flight, the client asks the gateway for a heartbeat. It
+/// disconnects if the silence lasts another `PROBE_TIMEOUT`. This detects a crashed gateway host, whose TCP
+/// connections stay open.
 const PROBE_AFTER: Nanos = Nanos::from_millis(250);
 const PROBE_TIMEOUT: Nanos = Nanos::from_millis(750);
 
@@ -117,7 +118,7 @@ pub struct Session<T> {
     requests: Requests<T>,
     last_report: u64,
     /// Whether the current Logon carried a nonzero `last_report`. If not, the client had no position to
-    /// resume from, so it reports no gap.
+    /// resume from, so an incomplete replay does not produce a `Report::Gap`.
     has_named_report: bool,
     /// Order details and protection notices, held until the report that they precede arrives. If the
     /// connection drops first, the gateway resends them with that report.
@@ -132,8 +133,9 @@ pub struct Session<T> {
 }
 
 impl<T> Session<T> {
-    /// Creates a disconnected session. Batch tokens count up from `last_token`, which must exceed every token
-    /// that the session used in earlier processes. Use the current time in nanoseconds.
+    /// Creates a disconnected session. Each ledger batch carries a token, by which its results are matched to
+    /// it. Tokens count up from `last_token`, which must exceed every token that the session used in earlier
+    /// processes. The current time in nanoseconds is a suitable value.
     #[must_use]
     pub fn new(config: Config, last_token: u64) -> Self {
         Self {
@@ -204,7 +206,8 @@ impl<T> Session<T> {
         &self.problem
     }
 
-    /// The number of the last report, for [`Config::last_report`] of the next process.
+    /// The number of the last report received. To resume after a restart, store it and pass it to the next
+    /// process as [`Config::last_report`].
     #[must_use]
     pub fn last_report(&self) -> u64 {
         self.last_report

@@ -33,10 +33,12 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// How often a stopping node checks whether a checkpoint in progress has reached the disk.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Loggers whose events end before a checkpoint may just be lagging. Retry for this many rounds before
-/// treating the checkpoint as belonging to a diverged history.
+/// A checkpoint is used only if a logger has its last event. A logger that has fewer events may just be
+/// lagging, so ask all loggers this many times before concluding that the checkpoint comes from a diverged
+/// history.
 const ROUNDS_BEHIND: u32 = 50;
-/// If the event stream never goes idle, force a checkpoint after this multiple of the interval.
+/// A due checkpoint normally waits until no events are arriving. If that never happens, it is written anyway
+/// after this many checkpoint intervals.
 const LATEST: u64 = 2;
 
 /// The checkpoints of one node.
@@ -184,7 +186,7 @@ impl Checkpoints {
     }
 
     /// Verifies that a checkpoint belongs to the current history: a logger must have the event at `position`,
-    /// produced by the same frame.
+    /// produced by the same command in the log.
     fn check_history(&self, position: EventPosition) -> anyhow::Result<()> {
         let mut rounds = 0_u32;
         while !self.shutdown.requested() {
@@ -279,7 +281,7 @@ impl Checkpoints {
     }
 }
 
-/// Writes checkpoints, and may block.
+/// Writes checkpoints to disk and uploads them to the loggers. Its methods block on I/O.
 struct Writer {
     directory: PathBuf,
     loggers: Vec<Peer>,
@@ -320,8 +322,8 @@ impl Writer {
             .filter_map(|entry| Some(entry.ok()?.path()))
             .filter(|path| path.to_string_lossy().ends_with(SUFFIX))
             .collect();
-        // Keep the most recently written checkpoints, not the highest-numbered ones. After
-        // `lockstep recover`, those may refer to events that were discarded.
+        // Keep the most recently written checkpoints, not those with the highest event numbers. After
+        // `lockstep recover`, the highest numbers may belong to events that were discarded.
         names.sort_by_key(|path| path.metadata().and_then(|metadata| metadata.modified()).ok());
         let old = names.len().saturating_sub(KEPT);
         names[..old].iter().try_for_each(std::fs::remove_file)?;

@@ -103,8 +103,8 @@ pub struct Follower {
     is_verified: bool,
     /// The number of consecutive failed connection attempts.
     failures: u32,
-    /// How many loggers in this round no longer have the needed event, and the oldest event that any of them
-    /// has.
+    /// How many loggers, in the current pass over all of them, have said that they already deleted the next
+    /// event needed. Also holds the oldest event that any of them still has.
     gone: (usize, Outbound),
     end: JournalEnd,
 }
@@ -295,21 +295,23 @@ fn apply<V: View>(
     Ok(())
 }
 
-/// Infers from the sizes of received pieces (chunks of events) whether the logger has reached the end of its
-/// journal.
+/// Infers whether the follower has read to the end of a logger's journal. A logger sends events in chunks of
+/// limited size, called pieces, and fills each piece as long as it has more events.
 #[derive(Clone, Copy, Debug, Default)]
 struct JournalEnd {
-    /// Whether the last piece was at most half full, so that the logger uses the smaller size limit next.
+    /// Whether the last chunk of events from the logger was at most half full. If so, the logger applies the
+    /// smaller of its two size limits to the next chunk.
     is_short: bool,
-    /// How many pieces had space for another event since the last full large piece. It takes two to infer the
-    /// end of the journal, because one may just be the end of a file.
+    /// How many chunks of events have arrived with space to spare since the last one that filled the larger
+    /// size limit. Two such chunks indicate the end of the journal. A single one may only mean that the
+    /// logger reached the end of one of its files.
     unfilled: u32,
 }
 
 impl JournalEnd {
     fn handle_piece(&mut self, length: usize) {
         if length == 0 {
-            // An empty piece says explicitly that the logger has no more events.
+            // The logger sends an empty chunk to say explicitly that it has no more events.
             self.unfilled = 2;
             return;
         }
@@ -349,9 +351,10 @@ pub struct EventPosition {
 impl EventPosition {
     /// Returns the position of an event.
     ///
-    /// For a part of a compact event, the count of remaining parts is mixed into the hash chain by XOR. A
-    /// program that stores a position after each part can then resume at the next part, without any change to
-    /// this type's released layout.
+    /// A compact event holds several transfers, and may be applied as one part per transfer, all with the
+    /// same event number. To give each part its own position, the number of parts still to come is XORed into
+    /// the position's hash. A program can then resume between two parts, and this type, whose layout is
+    /// released, needs no extra field.
     #[must_use]
     pub fn of(event: &Event<'_>) -> Self {
         let (header, mut cause) = (event.header(), event.cause());
@@ -359,8 +362,8 @@ impl EventPosition {
         Self { outbound: header.outbound, cause }
     }
 
-    /// Returns how many parts of `event` come after this position, or `None` if the position does not belong
-    /// to that event.
+    /// Returns how many parts of `event` have yet to be applied at this position. Only a compact event has
+    /// several parts, one per transfer. Returns `None` if the position does not belong to `event`.
     fn remaining_parts_of(mut self, event: &Event<'_>) -> Option<u8> {
         let whole = Self::of(event);
         let remaining = std::mem::replace(&mut self.cause.chain, whole.cause.chain).0 ^ whole.cause.chain.0;

@@ -13,7 +13,8 @@ use wire::Nanos;
 /// The follower switches loggers once another logger has been ahead for this long.
 const CHANGE_LOGGER_AFTER: Nanos = Nanos::SECOND;
 
-/// A view with hooks for doing other work between polls.
+/// A `View` (state derived from committed events) that runs as a cluster node, with hooks for doing other
+/// work between polls for events.
 pub trait FollowerNode: View {
     /// Applies any events that the view has buffered. Called after each poll, before those events are
     /// reported as applied.

@@ -18,10 +18,11 @@ use wire::{Nanos, NodeId, Outbound};
 pub const MAX_STALENESS: Nanos = Nanos(2 * Nanos::SECOND.0);
 /// A logger's last status report expires after this long.
 const STATUS_LIFETIME: Nanos = Nanos(10 * Nanos::SECOND.0);
-/// If no logger status arrives this long after startup, for example because of a firewall, staleness is
-/// judged by the connected logger alone.
+/// If no logger's status report has arrived this long after startup, for example because of a firewall, the
+/// follower stops waiting for one. It then judges its staleness only by the logger that it reads from.
 const STATUS_TIMEOUT: Nanos = Nanos(2 * Nanos::SECOND.0);
-/// The maximum number of entries in `State::missing`.
+/// The maximum length of `State::missing`, the list of events that loggers have reported but this follower
+/// has not applied.
 const MAX_MISSING: usize = 64;
 /// The interval over which the event rate is measured.
 const SPEED_INTERVAL: Nanos = Nanos::SECOND;
@@ -117,8 +118,8 @@ impl Progress {
             return;
         }
         if state.missing.len() == MAX_MISSING {
-            // The queue is full, so extend its newest entry to cover this event. That can only overestimate
-            // staleness.
+            // The queue is full, so merge this report into the newest entry and keep that entry's earlier
+            // time. This errs on the safe side, because it can only overestimate staleness.
             let newest = state.missing.back_mut().expect("it is full");
             newest.0 = events;
         } else {

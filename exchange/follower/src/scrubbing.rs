@@ -11,8 +11,8 @@ const NICE: i32 = 15;
 /// The rate limit charges at least this many bytes per read, because a shorter read takes the disk just as
 /// long.
 const MIN_COST: u64 = 16 << 10;
-/// A replay fails after this many consecutive polls without events, which occur several times a second. It
-/// waits that long because the logger may just be lagging.
+/// A replay fails if this many polls in a row return no events. An idle follower polls several times a
+/// second, so this gives a lagging logger time to catch up.
 const MAX_QUIET: u32 = 100;
 /// The pause between two passes.
 const PAUSE: Duration = Duration::from_secs(60);

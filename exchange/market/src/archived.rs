@@ -40,8 +40,8 @@ pub fn path_of(path: &Path) -> PathBuf {
     beside.join(ARCHIVE).join(path.file_name().unwrap_or_default())
 }
 
-/// Links the archive of `directory` to `name` under `root`, which is usually on another disk. The call is
-/// idempotent.
+/// Makes the `archive` subdirectory of `directory` a symlink to `name` under `root`, which is usually on
+/// another disk. The call is idempotent.
 ///
 /// # Errors
 /// `root` or the archive is missing, perhaps because its disk is not mounted, or the directory is already
@@ -51,7 +51,8 @@ pub fn link(directory: &Path, root: &Path, name: &Path) -> io::Result<()> {
     linked.map(drop).map_err(io::Error::other)
 }
 
-/// The offset of the first byte that is still in the file.
+/// The offset of the first byte that retention has not removed, that is, the end of the hole at the file's
+/// start.
 pub(crate) fn first_kept(file: &File) -> io::Result<u64> {
     match seek(file, SeekFrom::Data(0)) {
         Ok(begin) => Ok(begin),
@@ -119,7 +120,7 @@ pub fn overwrite(path: &Path, bytes: &[u8], at: u64) -> io::Result<()> {
 /// cases.
 pub fn remove_beginning(path: &Path, upto: u64) -> io::Result<()> {
     let file = OpenOptions::new().read(true).write(true).open(path)?;
-    // The last block stays, so that a file never looks empty.
+    // Never remove the file's last block, so that the file always has some data and does not look empty.
     let last = file.metadata()?.len().saturating_sub(1);
     let (begin, upto) = (first_kept(&file)?, upto.min(last) / BLOCK_LEN * BLOCK_LEN);
     if upto <= begin {
@@ -170,8 +171,9 @@ pub fn remove_records(path: &Path, records: TimedRecords, before: Nanos) -> io::
     for number in first..metadata.len() / records.len {
         reader.read_exact(&mut record)?;
         let time = record[records.time_at as usize..].first_chunk().ok_or(ErrorKind::InvalidInput)?;
-        // A record with a zero or implausible timestamp is removed only if an expired record follows it. It
-        // may be corrupt, be a placeholder, or come from a clock that ran ahead.
+        // A timestamp that is zero or far in the future says nothing about the record's age: the record may
+        // be corrupt, be a placeholder, or come from a clock that ran ahead. Skip it, so that it is removed
+        // only if an expired record follows it.
         match u64::from_le_bytes(*time) {
             0 => {}
             time if time < before.0 => newest_old = number,

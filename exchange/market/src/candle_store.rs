@@ -62,8 +62,9 @@ impl CandleStore {
         Ok(())
     }
 
-    /// After restoring a checkpoint, marks the earlier candles as absent in each file that is shorter than
-    /// the checkpoint expects. New candles are written after a gap, so they keep their usual offsets.
+    /// Called after restoring a checkpoint, which may come from another node. If a local candle file is
+    /// shorter than the checkpoint expects, all candles written before the checkpoint are treated as absent.
+    /// New candles are written after a hole in the file, so they keep their usual offsets.
     pub(crate) fn leave_out_missing(&mut self) {
         for ((instrument, resolution), file) in &mut self.files {
             let length =

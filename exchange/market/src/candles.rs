@@ -178,7 +178,8 @@ impl Candles {
                 last.trades += 1;
                 continue;
             }
-            // A ring can exceed the capacity if it was restored from a checkpoint with a larger one.
+            // Evict in a loop, because a ring restored from a checkpoint may hold more candles than this
+            // node's capacity.
             while ring.len() >= capacity
                 && let Some(candle) = ring.pop_front()
             {

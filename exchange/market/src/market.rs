@@ -15,7 +15,7 @@ pub struct Limits {
     pub books: orders::Limits,
     /// The number of recent trades that are kept.
     pub trades: usize,
-    /// The candles in memory for each instrument and resolution.
+    /// How many candles are kept in memory for each instrument and resolution.
     pub candles: usize,
 }
 

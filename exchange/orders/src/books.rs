@@ -65,8 +65,8 @@ pub struct LevelView {
     pub orders: u32,
 }
 
-/// Every book, order by order. The crate's documentation says which events it needs and what it derives from
-/// them.
+/// The order books of all instruments, with every resting order, rebuilt from the event stream. The crate's
+/// documentation says which events are needed and what is inferred from them.
 #[derive(Clone, Debug)]
 pub struct Books {
     pub(crate) sequence: EventSequence,
@@ -74,7 +74,8 @@ pub struct Books {
     pub(crate) store: OrderStore<BookOrder>,
     pub(crate) slots: HashMap<OrderId, Slot, FxBuildHasher>,
     pub(crate) pending: PendingEvents,
-    /// The active rules version. Checkpoints may omit versions before 6, which then restore as 0.
+    /// The active rules version. A checkpoint may not store the version if it is below 6, in which case this
+    /// is 0 after a restore.
     pub(crate) rules: Rules,
     /// The open-order capacity required by the last `LimitRaised` event, or 0 if there was none.
     pub(crate) raised_to: u32,
@@ -217,9 +218,9 @@ impl Books {
         self.rules
     }
 
-    /// Whether rules version 6 or later is active, under which market orders are not on price levels and
-    /// auction calls can end automatically. The `RulesActivated` event that enables this can change the
-    /// levels of every book, although it is reported as [`Touched::Nothing`].
+    /// Whether rules version 6 or later is active. Market orders then have their own queue instead of resting
+    /// on price levels, and auction calls can end automatically. The `RulesActivated` event that switches to
+    /// these rules can change the levels of every book, even though applying it returns [`Touched::Nothing`].
     #[must_use]
     pub fn market_orders_name_no_price(&self) -> bool {
         self.rules.market_orders_name_no_price()
@@ -243,9 +244,10 @@ impl Books {
             && self.market_orders_name_no_price()
     }
 
-    /// Returns `false` if the current command must still produce more events, because the last event implies
-    /// others or the book is crossed in continuous trading. `true` does not prove that the command is
-    /// finished; only an event from the next command does.
+    /// Whether the instrument's book may be in its final state for the current command. One command can
+    /// produce many events. This returns `false` if more must follow, because the last event implies others
+    /// or the book is crossed in continuous trading. `true` does not prove that the command is finished; only
+    /// an event from the next command does.
     #[must_use]
     pub fn is_settled(&self, id: InstrumentId) -> bool {
         let continuous = self.instruments.get(id).is_some_and(|it| it.phase() == Phase::Continuous);
@@ -506,8 +508,8 @@ impl Books {
             return Ok(self.touched(&after, was, None));
         }
         if keeps {
-            // Keeping priority implies a lower total quantity and the same filled quantity, so this cannot
-            // underflow.
+            // A replace keeps the order's priority only if it lowers the total quantity. The filled quantity
+            // is unchanged, so this subtraction cannot underflow.
             self.store.reduce(slot, Qty({ before.leaves }.0 - { after.leaves }.0));
             let order = self.store.order_mut(slot);
             (order.view, order.limit) = (after, limit);
@@ -563,8 +565,8 @@ impl Books {
                 self.move_to(slot, OrderQueue::Book);
             }
         } else if body.before == Phase::Continuous && body.phase == Phase::OpeningAuction {
-            // Continuous trading was interrupted mid-match, so the incoming order's remainder joins the
-            // auction.
+            // An auction has interrupted continuous trading, possibly while an incoming order was being
+            // matched. If that order is not queued yet, its remainder joins the auction.
             let incoming = self.pending.order.take().and_then(|order| self.slots.get(&order)).copied();
             if let Some(slot) = incoming.filter(|slot| !self.store.is_on_ladder(*slot)) {
                 self.join(slot);

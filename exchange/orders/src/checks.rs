@@ -128,7 +128,8 @@ pub(crate) fn amended(before: &OrderView, is_open: bool, reported: &OrderState) 
     let status = match (is_open, { reported.cum }) {
         (true, Qty(0)) => OrderStatus::New,
         (true, _) => OrderStatus::PartiallyFilled,
-        // A filled order that lost a fill counts as cancelled.
+        // If a bust or correction takes quantity away from a fully filled order, the order is not reopened.
+        // Its status becomes cancelled.
         (false, _) if before.status == OrderStatus::Filled && reported.status == OrderStatus::Cancelled => {
             OrderStatus::Cancelled
         }
@@ -185,8 +186,8 @@ impl EventSequence {
         if outbound == self.next { Ok(()) } else { Err(Inconsistent { outbound, fault }) }
     }
 
-    /// Advances past an applied event. The parts of a compact event share one number, so only the last part
-    /// advances it.
+    /// Advances the expected event number after an event was applied. A compact event is applied in parts,
+    /// one per transfer, that share one number, so only its last part advances the number.
     pub(crate) fn advance(&mut self, header: &EventHeader) {
         if header.remaining_parts() == 0 {
             self.next = self.next.next();
@@ -210,7 +211,8 @@ impl ReportSequences {
         self.last.get(&session).copied().unwrap_or_default()
     }
 
-    /// Checks that this is the session's next report. Sessions unknown to the engine have no report numbers.
+    /// Checks that the event has the next report number of the session that it is addressed to. Events for a
+    /// session that the engine does not know have report number 0.
     pub(crate) fn check(&self, header: &EventHeader) -> Result<(), Fault> {
         let (session, found) = (header.recipient(), header.report);
         let last = self.last(session);

@@ -140,7 +140,7 @@ impl Executions {
         })
     }
 
-    /// Records a side that was checked by [`Executions::check`].
+    /// Records one side's fill of a trade. The fill must have passed [`Executions::check`].
     pub(crate) fn record(&mut self, header: &EventHeader, body: &Filled) {
         let view = body.order;
         let party = Party {
@@ -211,7 +211,7 @@ impl Executions {
         }
     }
 
-    /// Records a change that was checked by [`Executions::check_change`].
+    /// Records a bust or correction, which must have passed [`Executions::check_change`].
     pub(crate) fn change(&mut self, reported: &TradeSide, new_state: ExecutionState) {
         let Some(index) = self.index(reported.trade) else { return };
         let kept = &mut self.kept[index];
@@ -224,7 +224,7 @@ impl Executions {
         }
     }
 
-    /// Ends the day: none of its trades can be changed any more.
+    /// Ends the trading day and drops its executions, which cannot be busted or corrected after that.
     pub(crate) fn end_day(&mut self) {
         self.kept.clear();
         self.today = self.next;

@@ -12,7 +12,7 @@ use wire::{Event, EventData, InstrumentId, Price};
 /// An instrument with its current terms and prices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Instrument {
-    /// The terms in force, with the latest bands, lead and phase.
+    /// The instrument's current terms, including the latest price bands, lead market maker and trading phase.
     pub terms: InstrumentTerms,
     /// The price of the last trade; 0 before the first.
     pub last: Price,

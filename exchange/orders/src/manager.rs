@@ -18,8 +18,8 @@ use wire::{
     ClOrdId, Event, EventData, EventExtension, InstrumentId, OrderId, Outbound, ReportSeq, SessionId, TradeId,
 };
 
-/// Every order, execution and instrument of the event stream. The crate's documentation says which events it
-/// needs.
+/// Tracks the state of orders, executions and instruments by applying the event stream. The crate's
+/// documentation says which events are needed.
 #[derive(Clone, Debug)]
 pub struct OrderManager {
     pub(crate) sequence: EventSequence,
@@ -87,9 +87,9 @@ impl OrderManager {
         self.orders.open_count()
     }
 
-    /// Derives an order's state from its terms and its instrument's phase. While the events of the close are
-    /// being applied, at-the-close orders are reported as waiting even if they are in the book. The same
-    /// command finishes all of them.
+    /// Derives an order's state from its terms and its instrument's phase. The result is briefly inexact
+    /// while the events that end the closing auction are applied: at-the-close orders are reported as waiting
+    /// although they are in the book. By that command's last event, all of them are finished.
     #[must_use]
     pub fn state(&self, order: &TrackedOrder) -> State {
         let terms = order.view.terms;

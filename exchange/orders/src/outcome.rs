@@ -57,7 +57,7 @@ pub enum Outcome {
     },
     /// One side of a trade was busted or corrected.
     TradeChanged(TradeId),
-    /// An instrument was defined, or its phase, bands, lead or prices changed.
+    /// An instrument was defined, or its phase, price bands, lead market maker or prices changed.
     InstrumentChanged(InstrumentId),
     /// The day is over. Finished orders and executions are dropped.
     DayEnded,

@@ -123,9 +123,9 @@ impl PendingEvents {
         self.auction = qty.0;
     }
 
-    /// Records that self-trade prevention reduced or cancelled an order; `rests` says whether it is in the
-    /// book. If the mode affects both orders, the resting order's event comes first and the incoming order's
-    /// must follow.
+    /// Records that self-trade prevention reduced or cancelled `order`; `rests` says whether that order is in
+    /// the book. Some prevention modes affect both the resting and the incoming order. The resting order's
+    /// event then comes first, and one for the incoming order is still expected.
     pub(crate) fn self_trade_prevented(&mut self, order: OrderId, rests: bool) {
         let (incoming, mode) = self.incoming;
         if order == incoming {

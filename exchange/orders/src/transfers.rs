@@ -24,7 +24,8 @@ pub struct TransferDetails {
     pub reverses: Option<ClOrdId>,
     /// The client's metadata: any bytes, and a JSON object if the request came over HTTP.
     pub metadata: Option<Bytes>,
-    /// If a repair rebooked a lost request, the participant that originally sent it and owns its id.
+    /// Set if the original request was lost and a repair of the ledger has booked it again. Names the
+    /// participant that sent the original request and owns its id.
     pub rebooked_for: Option<ParticipantId>,
     /// The id of an operator's deposit or withdrawal.
     pub movement_id: Option<ClOrdId>,
@@ -32,8 +33,8 @@ pub struct TransferDetails {
     pub reference_string: Option<Bytes>,
 }
 
-/// The tag byte that precedes a saved `reference_string`. It is unambiguous, because details without one
-/// start with the `Option` tag of `code`, which is 0 or 1.
+/// The first byte of a saved `TransferDetails` that has a `reference_string`. One that has none starts with
+/// the `Option` tag of `code`, which is 0 or 1, so the two formats can be told apart.
 const WITH_TEXT: u8 = 2;
 
 impl Persist for TransferDetails {

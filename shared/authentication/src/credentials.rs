@@ -40,8 +40,9 @@ impl fmt::Debug for CredentialStore {
 }
 
 impl CredentialStore {
-    /// Reads a file. Each of its CompIDs must be one of `sessions`. A service passes `None`, because the
-    /// file alone defines its callers.
+    /// Reads a credentials file. If `sessions` is given, every CompID in the file must be among them.
+    /// Applications other than the exchange pass `None`, because they have no configured sessions and the
+    /// file alone defines who may log on.
     pub fn read(path: &Path, sessions: Option<&[String]>) -> Result<Self, CredentialsError> {
         Self::parse(path, &secrets::read(path)?, sessions)
     }
@@ -104,7 +105,8 @@ impl CredentialStore {
     }
 }
 
-/// Reads a hash, and refuses one whose check would take too long.
+/// Parses an Argon2id password hash. Rejects one whose cost parameters would make checking a password too
+/// expensive.
 fn hash_of(value: &Secret) -> Result<PasswordHashString, &'static str> {
     const NO_HASH: &str = "this is not an argon2id hash of a password";
     let text = std::str::from_utf8(value.expose()).map_err(|_| NO_HASH)?.trim();

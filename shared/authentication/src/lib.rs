@@ -1,5 +1,5 @@
-//! Takes a client from an accepted connection to a proven name, for the exchange and for any service. The
-//! name is called a *CompID* here, as in FIX. An application supplies its [`LogonProtocol`].
+//! Authenticates newly connected clients, for the exchange and for any other application. A client's name is
+//! called a *CompID* here, as in FIX. An application supplies its [`LogonProtocol`].
 //!
 //! | module | responsibility |
 //! |---|---|

@@ -57,7 +57,8 @@ impl PasswordThread {
     ) -> anyhow::Result<Self> {
         let (checks, receiver) = sync_channel(MAX_SUBMITTED);
         let (sender, verdicts) = channel();
-        // Without this thread no client could log on any more.
+        // Spawn the thread as essential, so that the process exits if it dies. No client could log on without
+        // it.
         spawn_essential("passwords", shutdown, move |_| check_passwords(file, &receiver, &sender, &wake))?;
         Ok(Self { checks, verdicts, submitted: 0 })
     }

@@ -54,7 +54,8 @@ pub struct PendingLogons<P: LogonProtocol> {
     connections: BTreeMap<ConnectionId, PendingLogon>,
     /// Connections whose password waits to be checked, in the order of their Logons.
     queue: VecDeque<ConnectionId>,
-    /// Checks that were submitted. A wrong password counts even if its connection is gone.
+    /// Password checks in progress. They are tracked apart from `connections`, so that a wrong password
+    /// counts towards throttling even if the client has disconnected.
     submitted: BTreeMap<ConnectionId, SubmittedCheck>,
     /// Rejected connections that are still to be closed.
     rejected: Vec<ConnectionId>,
@@ -126,7 +127,7 @@ impl<P: LogonProtocol> PendingLogons<P> {
         }
     }
 
-    /// Requires a password of every Logon from now on.
+    /// Requires every later Logon to carry a password.
     pub fn require_passwords(&mut self) {
         self.needs_password = true;
     }
@@ -211,7 +212,8 @@ impl<P: LogonProtocol> PendingLogons<P> {
             return self.reject(now, connection, ConnectionRejection::Throttled, &credentials.comp_id);
         }
         if let Some(logged) = logged {
-            // Passwords in the log are long and random, so they use a fast hash that can be checked inline.
+            // This client's password hash comes from the replicated log. Such passwords are long and random,
+            // so a fast hash suffices, and it can be checked here instead of on the password thread.
             let is_right = P::is_hash_of(logged, &credentials.password);
             self.submitted
                 .insert(connection, SubmittedCheck { address: *address, comp_id: credentials.comp_id });

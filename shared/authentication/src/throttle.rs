@@ -15,17 +15,20 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use wire::Nanos;
 
-/// Divides the penalty charged to an address alone or a CompID alone, because many clients may share one.
+/// A failed Logon is penalized in full for its pair of address and CompID. The address and the CompID are
+/// also penalized separately, with the penalty divided by this, because many clients may share either.
 const SHARED_DIVISOR: u64 = 10;
 /// The capacity of each penalty table. When a table is full, the entry that expires first is evicted.
 const MAX_ENTRIES: usize = 4_096;
-/// The maximum length of a CompID or a caller's name. Longer ones belong to nobody and are truncated.
+/// The maximum length of a CompID or a caller's name. A longer one cannot be valid, and is truncated before
+/// it is used as a key.
 const MAX_COMP_ID_BYTES: usize = 64;
 
 /// How strong the throttle is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThrottleSettings {
-    /// Logons with one CompID that may fail in a row at one address. 0 turns the throttle off.
+    /// How many consecutive Logons for one CompID from one address may fail before further attempts are
+    /// throttled. 0 turns the throttle off.
     pub max_failures: u32,
     /// Once throttled, a client gets one more attempt per this interval.
     pub retry_interval: Nanos,
@@ -55,7 +58,8 @@ impl LoginThrottle {
         }
     }
 
-    /// How long passwords of this CompID from this address are rejected; `None` if they may be checked.
+    /// How much longer Logons for this CompID from this address are rejected without checking their password,
+    /// or `None` if they are not throttled.
     #[must_use]
     pub fn remaining_wait(&self, now: Nanos, from: IpAddr, comp_id: &[u8]) -> Option<Nanos> {
         let ThrottleSettings { max_failures, retry_interval } = self.settings;
@@ -63,7 +67,8 @@ impl LoginThrottle {
             return None;
         }
         let (pair, comp_id) = ((from, key(comp_id)), key(comp_id));
-        // The highest penalty with which one more failure stays within the limit.
+        // Each failure adds `wait` to a penalty that runs down with time. An attempt is allowed while the
+        // remaining penalty is at most that of `failures - 1` failures.
         let max_penalty = |failures: u64, wait: Nanos| Nanos((failures - 1).saturating_mul(wait.0));
         let own = max_penalty(max_failures.into(), retry_interval);
         let shared = max_penalty(u64::from(max_failures) * SHARED_DIVISOR, self.shared_penalty());
@@ -91,7 +96,8 @@ fn key(comp_id: &[u8]) -> CompId {
     comp_id[..comp_id.len().min(MAX_COMP_ID_BYTES)].into()
 }
 
-/// When the penalties of each key expire.
+/// Maps each key (an address, a CompID or both) to the time at which its accumulated penalty for failed
+/// Logons runs out.
 #[derive(Clone, Debug)]
 struct Penalties<K>(BTreeMap<K, Nanos>);
 

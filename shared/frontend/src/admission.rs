@@ -21,14 +21,15 @@ use wire::{AttachmentBuffer, CommandBody, ExtraCommandBody, Incarnation, MAX_FRA
 pub enum Pressure {
     /// Everything is accepted.
     Normal,
-    /// New orders are refused. Cancels and logouts are accepted: they reduce risk.
+    /// New orders are rejected. Cancels and logouts are still accepted, because they reduce risk.
     Shedding(Overload),
     /// The command window is full, so no command can be sent.
     Full(Overload),
 }
 
-/// This process has been fenced: the log shows a later incarnation of the gateway, or another process using
-/// the same incarnation. The sequencer accepts no further commands from it.
+/// This gateway process has been fenced. Each start of a gateway gets a higher incarnation number, and the
+/// log shows either a later incarnation or another process using the same one. The sequencer accepts no
+/// further commands from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Superseded {
     /// The incarnation of this process.
@@ -149,7 +150,8 @@ pub struct CommandSender {
     pub admission: Admission,
     /// The latest incarnation of this gateway in the committed log.
     latest_incarnation: Incarnation,
-    /// The attachments for the next command. Sending a command clears them.
+    /// The attachments (optional fields after the body) to send with the next command. Sending a command
+    /// clears them.
     pub attached: AttachmentBuffer,
     /// A reusable buffer for frames with attachments.
     long_frame: Vec<u8>,
@@ -168,7 +170,8 @@ impl CommandSender {
         }
     }
 
-    /// Starts the incarnation assigned to this process by sending its first command, `GatewayOpen`.
+    /// Adopts the incarnation number that the cluster has assigned to this start of the gateway, and
+    /// announces it by sending the first command, `GatewayOpen`.
     ///
     /// # Errors
     /// The log already shows this incarnation or a later one, so the sequencer would not accept this
@@ -215,7 +218,8 @@ impl CommandSender {
         self.send_with(now, |to, origin| frame::write(to, origin, body), out);
     }
 
-    /// Like [`CommandSender::send`], for the extra command kinds that exist since rules version 6.
+    /// Numbers and sends a command like [`CommandSender::send`], but for an `ExtraCommandBody`: one of the
+    /// command kinds added in rules version 6 or later.
     pub fn send_extra<B: ExtraCommandBody>(&mut self, now: Nanos, body: &B, out: Out<'_>) {
         self.send_encoded(now, B::KIND as u8, body.as_bytes(), out);
     }

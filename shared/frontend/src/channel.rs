@@ -29,7 +29,7 @@ pub(crate) enum Channel {
 pub(crate) struct TlsSocket {
     socket: TcpStream,
     tls: ServerConnection,
-    /// The last read stopped before the socket was empty.
+    /// Whether the last read stopped before the socket was drained, so that more data may be available.
     more: bool,
     /// Whether `take_certificate` has already been called since the handshake finished.
     is_certificate_taken: bool,
@@ -49,7 +49,7 @@ impl Channel {
         }
     }
 
-    /// Whether the next read costs the work of a TLS handshake.
+    /// Whether the TLS handshake is still in progress, which makes the next read expensive.
     pub(crate) fn is_handshaking(&self) -> bool {
         matches!(self, Self::Tls(socket) if socket.tls.is_handshaking())
     }
@@ -170,8 +170,9 @@ impl TlsSocket {
 /// The commonName of a subject.
 const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
 
-/// Returns the CompIDs that a certificate names: the DNS names of its subjectAltName or, without any, its
-/// common names. A certificate that cannot be read names none.
+/// Returns the CompIDs as which the holder of a client certificate may log on. These are the DNS names in its
+/// subjectAltName or, if there are none, its subject's common names. The list is empty if the certificate
+/// cannot be parsed.
 #[must_use]
 pub fn certified_comp_ids(certificate: &CertificateDer<'_>) -> Vec<String> {
     let Ok(certificate) = Certificate::from_der(certificate) else { return Vec::new() };

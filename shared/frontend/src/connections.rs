@@ -48,19 +48,20 @@ const HANDSHAKES_PER_CYCLE: usize = 1;
 struct Connection {
     stream: Channel,
     address: IpAddr,
-    /// A clone of the address's `Arc`, whose reference count tracks the open connections from that address.
+    /// A clone of the `Arc` shared by all connections from this IP address. Its reference count is used to
+    /// enforce the limit on connections per address.
     _counter: Arc<()>,
     unsent: VecDeque<u8>,
     /// Whether the client has closed its side. If so, reading must continue after a short read, because no
     /// further poll event will announce the EOF.
     is_peer_closed: bool,
-    /// To be closed when everything is written.
+    /// Whether the connection is to be closed once its buffered output has been written.
     is_closing: bool,
-    /// Whether the overflow of `unsent` was reported.
+    /// Whether `unsent` has exceeded its size limit and the frontend has been notified of that.
     is_limit_reported: bool,
     /// The number of reads in the connection's next turn, or `None` if it is not in the `readable` queue.
     next_turn: Option<usize>,
-    /// See [`ClientConnections::pause`].
+    /// Whether reading is paused to slow the client down; see [`ClientConnections::pause`].
     is_paused: bool,
 }
 
@@ -116,15 +117,16 @@ pub struct ClientConnections {
     rejections: RejectedConnections,
     connections: HashMap<ConnectionId, Connection, FxBuildHasher>,
     next: u64,
-    /// Connections that may have more to read, though no event will say so.
+    /// Connections waiting for their turn to be read. Polling is edge-triggered, so a socket that still has
+    /// unread data must be remembered here.
     readable: VecDeque<ConnectionId>,
-    /// TLS handshakes that are left in this cycle.
+    /// How many more TLS handshake steps may run in this duty cycle.
     handshakes: usize,
     budget: ReadBudget,
     paused: Vec<ConnectionId>,
     /// Whether the last attempt to accept a connection failed.
     is_accept_failing: bool,
-    /// Changes that are reported with the next poll.
+    /// Changes in the state of connections' send buffers, to be reported to the frontend by the next poll.
     send_changes: Vec<(ConnectionId, SendChange)>,
     /// Connections that were lost during a write. They are reported with the next poll.
     lost: Vec<ConnectionId>,
@@ -391,7 +393,8 @@ impl ClientConnections {
             self.addresses.retain(|_, counter| Arc::strong_count(counter) > 1);
         }
         let counter = Arc::clone(self.addresses.entry(address).or_default());
-        // The map and `counter` hold a clone each; neither is a connection.
+        // The reference count gives the number of open connections from this address, after subtracting the
+        // two references held by the map and by `counter`.
         if Arc::strong_count(&counter) - 2 >= self.limits.per_address {
             self.rejections.log_rejection(self.now, ConnectionRejection::TooManyFromAddress, address, &[]);
             return Ok(());
@@ -420,7 +423,8 @@ impl ClientConnections {
         if self.connections.len() > self.limits.connections {
             handle(self, connection, ClientEvent::ConnectionLimitExceeded);
         }
-        // The frontend has had its chance to close another connection in favour of this one.
+        // If the limit was exceeded, the event above let the frontend close another connection. If it is
+        // still exceeded, drop the new one.
         if self.connections.len() > self.limits.connections {
             self.rejections.log_rejection(self.now, ConnectionRejection::TooManyConnections, address, &[]);
             self.drop_lost(connection);
@@ -573,7 +577,7 @@ impl ClientConnections {
         }
     }
 
-    /// Closes a connection as soon as everything is written. No more events of it are reported.
+    /// Closes a connection once its buffered output has been written. No further events are reported for it.
     pub fn close(&mut self, connection: ConnectionId) {
         if let Some(entry) = self.connections.get_mut(&connection) {
             entry.is_closing = true;

@@ -13,11 +13,11 @@ use wire::{Event, FrameError, Incarnation, Nanos, NodeId, Outbound, Rules, Sessi
 /// An application's client sessions, as driven by a gateway. Implementations do no I/O, so that the simulator
 /// can run them too.
 pub trait Frontend: Send + 'static {
-    /// The kinds of commands whose latency the metrics show.
+    /// The range of command kinds for which the gateway measures latency and publishes it as a metric.
     const TIMED_KINDS: RangeInclusive<u8>;
 
-    /// The sender through which the frontend submits all commands. The gateway keeps it informed of the
-    /// incarnation, commits and overload.
+    /// The sender through which the frontend submits all commands. The gateway updates it with its own
+    /// incarnation number, with the commands that have committed, and with the cluster's overload state.
     fn commands(&self) -> &CommandSender;
 
     /// Mutable access to the sender returned by [`Frontend::commands`].
@@ -101,7 +101,8 @@ pub struct Restrictions {
 /// The state of a frontend.
 #[derive(Clone, Copy, Debug)]
 pub struct FrontendStatus<'a> {
-    /// Whether the log has confirmed this gateway's incarnation, so that clients can be served.
+    /// Whether the `GatewayOpen` command that announces this start of the gateway has committed, so that
+    /// clients can be served.
     pub is_open: bool,
     /// The number of active client sessions.
     pub sessions: usize,
@@ -109,7 +110,8 @@ pub struct FrontendStatus<'a> {
     pub unanswered: usize,
     /// The number of the last event handled.
     pub last_event: Outbound,
-    /// See [`StreamState::cluster_rules`].
+    /// The rules version that is active in the cluster, as far as the frontend knows; see
+    /// [`StreamState::cluster_rules`].
     pub cluster_rules: Rules,
     /// Counts of the requests that the frontend rejected because of overload or a halt.
     pub shed: &'a ShedOrders,
@@ -166,7 +168,7 @@ pub struct CommandId {
 pub type Out<'o> = &'o mut dyn FnMut(SessionOutput<'_>);
 
 impl CommandId {
-    /// The last command of a gateway in the stream.
+    /// Returns the id of the last command from `gateway` in the sequenced log, as summarized by `stream`.
     #[must_use]
     pub fn last_of(gateway: NodeId, stream: &StreamState) -> Option<Self> {
         let (_, progress) = stream.gateways().find(|(node, _)| *node == gateway)?;

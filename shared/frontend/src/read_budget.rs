@@ -7,14 +7,15 @@
 
 use wire::Nanos;
 
-/// The size of one socket read in normal mode and, below, in flood mode.
+/// The size of one socket read. `FLOOD_READ_BYTES` applies instead under sustained overload.
 pub(crate) const READ_BYTES: usize = 8 << 10;
 pub(crate) const FLOOD_READ_BYTES: usize = 64 << 10;
-/// A cycle's budget, in full-size reads. Once it is spent, no further connection gets a turn. Otherwise
-/// rejecting orders could leave no time to execute any.
+/// How much client input one duty cycle may read, counted in full-size socket reads. Once that is reached, no
+/// further connection is read in the cycle. Without this limit, an overloaded gateway could spend all its
+/// time rejecting orders and none serving the accepted ones.
 pub(crate) const READS_PER_CYCLE: usize = 8;
-/// Flood mode starts when every cycle has exhausted the normal budget for this long, and ends when none has
-/// for this long.
+/// Flood mode, in which the gateway reads much more per duty cycle, starts once every cycle for this long has
+/// used up the normal read budget. It ends once no cycle has done so for this long.
 const FLOOD_TIME: Nanos = Nanos::from_millis(250);
 
 #[derive(Debug, Default)]
@@ -22,7 +23,8 @@ pub(crate) struct ReadBudget {
     /// Bytes that this cycle has read.
     pub(crate) spent: usize,
     is_flooded: bool,
-    /// When a cycle's load last agreed with `is_flooded`.
+    /// The last time that a duty cycle's load matched the current mode: heavy if `is_flooded`, light
+    /// otherwise. The mode switches after `FLOOD_TIME` without a match.
     confirmed_at: Nanos,
 }
 

@@ -1,5 +1,5 @@
-//! Why connections are refused. The log gets at most one line a second for each reason, so a flood of
-//! connections does not flood the log.
+//! The reasons for rejecting a connection, and their logging. The log gets at most one line a second for each
+//! reason, so a flood of connections does not flood the log.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -40,7 +40,8 @@ pub enum ConnectionRejection {
     TooManyPending,
     /// There are too many connections.
     TooManyConnections,
-    /// The process has only the file descriptors left that its nodes need.
+    /// The process is short of file descriptors, and the remaining ones are reserved for the cluster nodes
+    /// that run in it.
     TooFewFiles,
     /// There are too many connections from the address.
     TooManyFromAddress,
@@ -74,7 +75,7 @@ impl fmt::Display for ConnectionRejection {
     }
 }
 
-/// Logs refusals, at most one of each reason a second.
+/// Logs rejected connections, writing at most one line per second for each reason.
 #[derive(Debug, Default)]
 pub struct RejectedConnections(BTreeMap<ConnectionRejection, LoggedRejection>);
 
@@ -86,7 +87,8 @@ struct LoggedRejection {
 }
 
 impl RejectedConnections {
-    /// Returns whether a line is due, with the number of refusals since the last one that were not logged.
+    /// Applies the rate limit. If this rejection may be logged, returns how many with the same reason were
+    /// suppressed since the last log line. Otherwise counts it as suppressed and returns `None`.
     fn due(&mut self, now: Nanos, rejection: ConnectionRejection) -> Option<u64> {
         let logged = self.0.entry(rejection).or_default();
         if now < logged.next {
@@ -97,7 +99,7 @@ impl RejectedConnections {
         Some(std::mem::take(&mut logged.unlogged))
     }
 
-    /// Logs a refused connection. `client` is the CompID that it gave, if any.
+    /// Logs a rejected connection. `client` is the CompID that it gave, if any.
     pub fn log_rejection(&mut self, now: Nanos, rejection: ConnectionRejection, from: IpAddr, client: &[u8]) {
         if let Some(unlogged) = self.due(now, rejection) {
             let client = Printable(client);

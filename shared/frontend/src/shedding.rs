@@ -17,7 +17,7 @@ const REASONS: [(Option<Overload>, &str); 6] = [
     (Some(Overload::Gateway), "gateway_full"),
 ];
 
-/// Counts refused new orders by reason.
+/// Counts the new orders rejected because of overload or a halt, by reason.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ShedOrders([u64; REASONS.len()]);
 
@@ -49,7 +49,7 @@ pub struct ShedReporter {
     logged_at: Nanos,
 }
 
-/// Time between two log lines about refused orders.
+/// The minimum interval between two warnings about rejected orders.
 const LOG_INTERVAL: Nanos = Nanos::SECOND;
 
 impl ShedReporter {

@@ -355,7 +355,8 @@ impl ClientSessions {
 
     /// Builds the command for the scheduled reset of a session's sequence numbers, sent just before a logon.
     /// The exchange knows when the numbers were last reset, and acts only if a new session day has begun
-    /// since. On a new day, a client may either restart at MsgSeqNum 1 or continue with its old numbers.
+    /// since. On a new day, a client that restarts at MsgSeqNum 1 is accepted, and one that continues with
+    /// its old numbers keeps them.
     fn begin_numbers(&self, now: Nanos, index: usize, client_seq: u32) -> Option<BeginNumbers> {
         let client = &self.clients[index];
         let since = client.core.schedule.last_reset(now, self.exchange.day_began)?;

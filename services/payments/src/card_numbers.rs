@@ -138,8 +138,8 @@ fn is_iban(text: &[u8]) -> bool {
     let is_form = IBAN_LENGTHS.contains(&text.len())
         && begins_like_iban(text)
         && text.iter().all(u8::is_ascii_alphanumeric);
-    // The IBAN checksum (ISO 13616): move the first four characters to the end, and replace A to Z with 10 to
-    // 35. The resulting number modulo 97 must be 1.
+    // The IBAN checksum (ISO 13616): move the first four characters to the end, and replace the letters
+    // A to Z with 10 to 35. The resulting number modulo 97 must be 1.
     let value = |b: &u8| char::from(*b).to_digit(36).unwrap_or_default();
     let moved = || text[4..].iter().chain(&text[..4]).map(value);
     is_form && moved().fold(0, |rest, value| (rest * if value > 9 { 100 } else { 10 } + value) % 97) == 1

@@ -110,7 +110,7 @@ pub struct FrontendStatus<'a> {
     pub unanswered: usize,
     /// The number of the last event handled.
     pub last_event: Outbound,
-    /// The rules version that is active in the cluster, as far as the frontend knows; see
+    /// The rules version that governs cluster-level behaviour, such as digests and the datagram format; see
     /// [`StreamState::cluster_rules`].
     pub cluster_rules: Rules,
     /// Counts of the requests that the frontend rejected because of overload or a halt.

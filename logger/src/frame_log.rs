@@ -432,7 +432,7 @@ fn append_frame<L: Log>(
 }
 
 /// Truncates the log after `last_common`, because the leader's frame `overruling` conflicts with the local
-/// frames. If any of the frames to be removed is committed, they are all saved to a separate file first.
+/// frames. If any of the frames to be removed is committed, they are all copied to a separate journal first.
 fn truncate<L: Log>(
     log: &mut L,
     last_common: Seq,

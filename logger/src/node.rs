@@ -41,10 +41,11 @@ use wire::{Ack, Epoch, Incarnation, Nanos, NodeId, Outbound, Position, Seq, Term
 /// For how many heartbeat intervals a starting logger listens for another process with its node id. Several
 /// are needed because heartbeats can be lost.
 const STARTUP_HEARTBEATS: u64 = 4;
-/// How many final heartbeats a logger sends when it exits in favour of a duplicate process. Several are sent
-/// in case some are lost.
+/// When a logger exits because another process is running with the same node id, it first sends this many
+/// heartbeats, so that the other process learns of the conflict. Several are sent in case some are lost.
 const FAREWELL_HEARTBEATS: usize = 3;
-/// A duplicate process is presumed gone after this long without a heartbeat.
+/// Another process that was seen running with this logger's node id is presumed gone after this long without
+/// a heartbeat.
 const DUPLICATE_GONE_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 /// The settings of a logger.
@@ -136,7 +137,8 @@ pub struct LoggerDisk<L, V> {
     pub frames: L,
     /// The journal of events, if this logger keeps one.
     pub events: Option<L>,
-    /// Durable storage for the promise and the incarnation.
+    /// Durable storage for the logger's promise (its vote for an epoch) and its incarnation (the identity
+    /// under which it votes).
     pub promise_store: V,
     /// Whether the previous process's unsynced writes have survived.
     pub unsynced: Unsynced,
@@ -159,15 +161,16 @@ pub struct LoggerNode<T: Transport, L, V> {
     acknowledged: Position,
     /// Set if the syncing thread sends new acknowledgements. This thread then only repeats them.
     pending_ack: Option<PendingAck>,
-    /// The last position that was offered to the syncing thread.
+    /// The last written position that was handed to the syncing thread, which acknowledges it once it is on
+    /// disk.
     offered: Position,
     next_ack_at: Nanos,
     last_heartbeat: Option<NodeHeartbeat>,
     next_heartbeat_at: Nanos,
     listening: StartupListening,
-    /// Requests for a promise are ignored until this time. After an outage, the disk may have reverted to an
-    /// older state. The delay lets the supervisors notice that from the first heartbeats and revoke this
-    /// logger's vote.
+    /// Candidates' requests for a promise (vote) are ignored until this time. After a host outage, this
+    /// logger's disk may have reverted to an older state. The delay gives the supervisors time to detect that
+    /// from the logger's first heartbeats and to revoke its vote.
     promises_from: Nanos,
     duplicate: Option<DuplicateProcess>,
     rival: RivalLeader,
@@ -187,9 +190,9 @@ struct DuplicateProcess {
 /// The startup phase in which a logger stays silent and listens for another process with its node id.
 ///
 /// The phase is skipped if this host has used the directory without interruption, because the directory lock
-/// then guarantees that the incarnation is unique. With a new directory or after a host outage, however,
-/// another host may have replaced this logger, or the directory may be a copy. Sending heartbeats immediately
-/// would make the supervisors mistake this process for the active one.
+/// then guarantees that no other process has the same incarnation (voting identity). With a new directory or
+/// after a host outage, however, another host may have replaced this logger, or the directory may be a copy.
+/// Sending heartbeats immediately would make the supervisors mistake this process for the active one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum StartupListening {
     /// The logger has finished listening and participates in the cluster.
@@ -206,8 +209,9 @@ impl StartupListening {
 }
 
 impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
-    /// Loads the promise and decides whether the previous incarnation can continue. The resulting state is
-    /// durable when this returns.
+    /// Loads the stored promise, and decides whether the logger can keep its incarnation (voting identity).
+    /// It cannot if it may have lost frames that it acknowledged. The resulting state is durable when this
+    /// returns.
     ///
     /// # Errors
     /// The promise store cannot be read or written.
@@ -288,7 +292,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.events.as_ref().map(EventJournal::journal)
     }
 
-    /// The epoch against whose history the stored events have been verified, if any.
+    /// The current epoch, once the logger has checked that all stored events come from commands in that
+    /// epoch's log. `None` before that, or if it keeps no event journal.
     pub fn event_epoch(&self) -> Option<Epoch> {
         self.events.as_ref()?.verified_epoch()
     }
@@ -303,17 +308,20 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.acknowledged
     }
 
-    /// Leaves the sending of new acknowledgements to the thread that syncs the log.
+    /// Makes the thread that syncs the log responsible for sending new acknowledgements, and returns the
+    /// handle from which that thread takes them.
     pub fn delegate_acks(&mut self) -> PendingAck {
         self.pending_ack.get_or_insert_default().clone()
     }
 
-    /// Makes the next cycle read the event stream, which does not wake the logger.
+    /// Makes the next cycle read the event stream. Arriving events do not wake the logger, so they are read
+    /// only on request.
     pub(crate) fn schedule_event_read(&mut self) {
         self.events.iter_mut().for_each(EventJournal::schedule_read);
     }
 
-    /// The last position whose acknowledgement was offered to the syncing thread.
+    /// The last written position that was handed to the syncing thread, to be acknowledged once it is on
+    /// disk.
     pub(crate) fn offered(&self) -> Position {
         self.offered
     }
@@ -354,8 +362,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         self.repair.rejected_requests()
     }
 
-    /// Syncs both journals and records a clean shutdown, so that the incarnation survives even a reboot of
-    /// the host.
+    /// Syncs both journals and records a clean shutdown. The logger can then keep its incarnation (voting
+    /// identity) even if the host reboots, because no acknowledged frame can have been lost.
     ///
     /// # Errors
     /// A sync fails.
@@ -412,8 +420,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(work)
     }
 
-    /// Handles a candidate's request for a promise, persisting the promise before responding. A logger
-    /// without an incarnation has no vote, so it ignores the request.
+    /// Handles a candidate's request for a promise, persisting the promise before responding. A logger that
+    /// has no incarnation (voting identity) cannot vote, so it ignores the request.
     fn handle_prepare(&mut self, from: NodeId, epoch: Epoch, nonce: u64) -> anyhow::Result<()> {
         let incarnation = self.state.incarnation;
         if incarnation == Incarnation(0) || self.listening != StartupListening::Done {
@@ -466,7 +474,8 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(())
     }
 
-    /// Adopts and persists a newer incarnation that the supervisors have issued to this process.
+    /// Adopts and persists a new incarnation (voting identity), if the supervisors issued it to this process
+    /// and it is newer than the current one.
     fn handle_incarnation(&mut self, issued: IssuedIncarnation) -> anyhow::Result<()> {
         let is_own = issued.node == self.settings.node && issued.token == self.settings.token;
         if !is_own || issued.incarnation <= self.state.incarnation {
@@ -478,9 +487,10 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(())
     }
 
-    /// Ends this logger's incarnation if a granted epoch names a newer one as voter. That means the logger
-    /// was replaced while offline: its disk was unmounted, its directory moved or its host swapped. Its votes
-    /// no longer count, so it must request a new incarnation and catch up.
+    /// Gives up this logger's incarnation (voting identity) if the supervisors have granted an epoch in which
+    /// a newer incarnation of the same node is the voter. That means the logger was replaced while offline:
+    /// its disk was unmounted, its directory moved or its host swapped. Its votes no longer count, so it must
+    /// request a new incarnation and catch up.
     ///
     /// The grant is ignored until the epoch is recorded as started. Before that, candidates still ask the
     /// previous epoch's voters, which may include this incarnation.
@@ -493,14 +503,15 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         Ok(())
     }
 
-    /// Gives up the current incarnation, so that the logger stops promising and acknowledging. The change is
-    /// persisted before a new incarnation is requested.
+    /// Gives up the current incarnation (voting identity), so that the logger stops promising and
+    /// acknowledging. The change is persisted before a new incarnation is requested.
     fn end_incarnation(&mut self, why: IncarnationEnd) -> anyhow::Result<()> {
         let incarnation = self.state.incarnation;
         if incarnation != Incarnation(0) {
             self.withdraw_acks();
             self.save(|state| state.incarnation = Incarnation(0))?;
-            // Listen for a duplicate again, because the process that replaced this one may still be running.
+            // Go back to listening silently for another process with this node id, because the process that
+            // replaced this one may still be running.
             self.listening = StartupListening::first(self.settings.startup_listen_time);
             tracing::warn!(life = %incarnation, last = %self.frames.last(), "this logger's incarnation has ended and it requests another one: {why}");
         }
@@ -542,8 +553,9 @@ impl<T: Transport, L: Log, V: PromiseStore> LoggerNode<T, L, V> {
         if !is_confirmed || self.listening == StartupListening::Done && !takes_precedence {
             return Ok(());
         }
-        // Echo the other process's heartbeat under our own token. This tells it about the conflict, while the
-        // supervisors see only the incarnation and position that they already know.
+        // Before exiting, tell the other process that its node id was started twice. Send a copy of its own
+        // heartbeat, but with our process token. The supervisors then see only the incarnation and log
+        // position that they already know, and not those of this process.
         let farewell = NodeHeartbeat { token: self.settings.token, ready: false, ..other };
         (0..FAREWELL_HEARTBEATS).for_each(|_| self.control.send(Message::Heartbeat(farewell)));
         anyhow::bail!(
@@ -679,7 +691,8 @@ impl<T: Transport, L: Log, V: PromiseStore> Duty for LoggerNode<T, L, V> {
         work += self.send_heartbeat(now);
         if self.status_publisher.is_due(now) {
             self.status_publisher.publish(now, self.status());
-            // A lagging engine can publish committed events while no leader sends heartbeats.
+            // The event stream is normally read when a leader's heartbeat arrives. Read it on this timer too,
+            // because a lagging engine can publish the events of committed commands while there is no leader.
             self.schedule_event_read();
             work += 1;
         }

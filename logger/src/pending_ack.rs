@@ -15,7 +15,8 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use wire::{Ack, Seq};
 
-/// The acknowledgement that waits for the next sync. Clones share it.
+/// Hands an acknowledgement from the logger's thread to the syncing thread, which sends it after its next
+/// sync. Clones share the same state.
 #[derive(Clone, Debug, Default)]
 pub struct PendingAck(Arc<Mutex<State>>);
 
@@ -34,29 +35,33 @@ pub struct UnsyncedAck {
 
 impl PendingAck {
     fn state(&self) -> MutexGuard<'_, State> {
-        // No update can panic halfway.
+        // Poisoning is safe to ignore, because no update of the state can panic halfway.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Offers the acknowledgement of a written frame. It replaces an earlier offer, which it covers.
+    /// Hands the syncing thread an acknowledgement to send once the frame is on disk. It replaces any earlier
+    /// one that is still waiting, since acknowledgements are cumulative.
     pub(crate) fn offer(&self, ack: Ack) {
         self.state().offered = Some(ack);
     }
 
-    /// Invalidates all offers, including one whose sync is in progress.
+    /// Cancels every acknowledgement that was handed to the syncing thread and not yet confirmed, including
+    /// one whose sync is in progress.
     pub(crate) fn withdraw(&self) {
         let mut state = self.state();
         *state = State { offered: None, withdrawals: state.withdrawals + 1 };
     }
 
-    /// Takes the latest offer. Call it before a sync begins, so that the sync covers the offered frame.
+    /// Takes the latest acknowledgement that is waiting for a sync. Call it before the sync begins, so that
+    /// the sync is certain to cover the acknowledged frame.
     #[must_use]
     pub fn take(&self) -> Option<UnsyncedAck> {
         let mut state = self.state();
         Some(UnsyncedAck { ack: state.offered.take()?, withdrawals: state.withdrawals })
     }
 
-    /// Returns the acknowledgement to send now that the log is synced up to `synced`, if it is still valid.
+    /// Call this after syncing the log up to `synced`. Returns the acknowledgement to send, or `None` if the
+    /// sync did not cover it or the logger has withdrawn it in the meantime.
     #[must_use]
     pub fn confirm(&self, UnsyncedAck { ack, withdrawals }: UnsyncedAck, synced: Seq) -> Option<Ack> {
         (ack.position.seq <= synced && withdrawals == self.state().withdrawals).then_some(ack)

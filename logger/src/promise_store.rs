@@ -39,8 +39,8 @@ pub enum Unsynced {
     Failed,
 }
 
-/// Why a logger gives up its incarnation. In each case, its earlier acknowledgements can no longer be relied
-/// on.
+/// Why a logger gives up its incarnation, the identity under which it votes. In each case, its earlier
+/// acknowledgements can no longer be relied on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IncarnationEnd {
     /// The page cache was lost without a clean shutdown, and the logger acknowledges frames before syncing
@@ -74,8 +74,9 @@ impl fmt::Display for IncarnationEnd {
 }
 
 impl DurableState {
-    /// Returns the reason why the stored incarnation cannot continue after a restart, if there is one. With
-    /// durability `synced`, a power cut is no such reason, because all acknowledged frames are on disk.
+    /// Decides at startup whether the logger must give up its incarnation (voting identity) because it may
+    /// have lost acknowledged frames, and returns the reason. With durability `synced`, a power cut does not
+    /// force that, because all acknowledged frames are on disk.
     #[must_use]
     pub fn incarnation_end(
         &self,
@@ -86,8 +87,8 @@ impl DurableState {
         match unsynced {
             _ if self.incarnation == Incarnation(0) => None,
             _ if self.began && log_is_empty => Some(IncarnationEnd::Log),
-            // A failed sync always ends the incarnation, because the kernel does not report which data was
-            // lost.
+            // After a failed sync the logger must always give up its incarnation (voting identity), because
+            // the kernel does not report which data was lost.
             Unsynced::Failed if !planted(Fault::TrustFailedSync) => Some(IncarnationEnd::Sync),
             Unsynced::Dropped if self.clean || durability == Durability::Synced => None,
             Unsynced::Dropped if !planted(Fault::TrustDroppedCache) => Some(IncarnationEnd::PageCache),
@@ -96,7 +97,8 @@ impl DurableState {
     }
 }
 
-/// Durably clears the stored incarnation, if there is one. The promise is kept.
+/// Durably clears the stored incarnation (voting identity), if there is one, so that the logger cannot vote
+/// until it is issued a new one. The promise is kept.
 ///
 /// # Errors
 /// The promise store cannot be read or written.
@@ -151,7 +153,9 @@ impl PromiseFile {
         self.dir.join("promise")
     }
 
-    /// Whether the log in this directory was written by the stored incarnation.
+    /// Whether the log is the one that this logger wrote under its stored incarnation (voting identity), and
+    /// has not been swapped for another. It compares an id stored next to the promise with its copy in the
+    /// log's directory.
     ///
     /// # Errors
     /// One of the files cannot be read.
@@ -159,7 +163,9 @@ impl PromiseFile {
         Ok(read_if_there(&self.dir.join("log-id"))? == read_if_there(&self.dir.join("log/ID"))?)
     }
 
-    /// Writes a fresh id for `incarnation` to `log/ID` and `log-id`, unless they already hold a matching one.
+    /// Writes the same random id into the log's directory (`log/ID`) and next to the promise (`log-id`), so
+    /// that a swapped log can be detected later. Does nothing if both files already hold the same id for
+    /// `incarnation`.
     fn mark_log(&self, incarnation: Incarnation) -> io::Result<()> {
         let (here, there) = (self.dir.join("log-id"), self.dir.join("log/ID"));
         let mark = read_if_there(&here)?;

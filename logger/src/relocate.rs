@@ -12,10 +12,11 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-/// The prefix of the folders that hold relocated segments. It is short because ext4 stores only links of
-/// fewer than 60 bytes without a data block.
+/// The name prefix of the folders on the other disk that hold relocated segments. It is short to keep the
+/// symbolic links short: ext4 stores a link of under 60 bytes without allocating a data block, which a full
+/// disk may not have.
 const FOLDER_PREFIX: &str = "moved-";
-/// The name of a link until it replaces its segment.
+/// The temporary name of a new symbolic link, before it is renamed over the segment that it replaces.
 const NEW_LINK: &str = "link.partial";
 
 /// Moves the sealed segments of the journal in `directory` into a new folder of `root`, and returns their
@@ -40,7 +41,8 @@ pub(crate) fn relocate(directory: &Path, root: &Path) -> anyhow::Result<usize> {
     Ok(moved)
 }
 
-/// Creates a folder that no other run uses, because several hosts and histories may share `root`.
+/// Creates a new, numbered folder in `root`. Each relocation needs its own, because several loggers may share
+/// `root` and their segments can have the same names.
 fn create_folder(root: &Path) -> io::Result<PathBuf> {
     let (root, mut number) = (root.canonicalize()?, 1_u64);
     loop {
@@ -71,8 +73,9 @@ fn replace_by_link(segment: &Path, copy: &Path) -> anyhow::Result<()> {
         fs::remove_file(&link)?;
     }
     match symlink(copy, &link).and_then(|()| fs::rename(&link, segment)) {
-        // XFS needs free blocks even for a short link, so the first segment must make room for its own. A crash
-        // in between loses no record: the copy is durable, and a logger detects and repairs a missing segment.
+        // XFS needs free blocks even for a short symbolic link. On a completely full disk, delete the segment
+        // first to make room for its link. A crash between the two steps loses no record: the copy is
+        // durable, and a logger detects and repairs a missing segment.
         Err(error) if error.kind() == ErrorKind::StorageFull => {
             let remedy = format!("ln -s {} {}", copy.display(), segment.display());
             tracing::warn!(
@@ -89,8 +92,9 @@ fn sync_parent(path: &Path) -> io::Result<()> {
     File::open(path.with_file_name("."))?.sync_all()
 }
 
-/// Calls [`journal::move_archived`]. If the segment that it moves was relocated, the archive now has a
-/// verified copy, so the relocated file is deleted.
+/// Calls [`journal::move_archived`]. The segment that it moves may be a symbolic link to a file that
+/// `lockstep log relocate` put on another disk. In that case this also deletes that file, since the archive
+/// then has a verified copy.
 pub(crate) fn move_archived(directory: &Path, root: &Path, name: &Path) -> anyhow::Result<Option<PathBuf>> {
     let archive = directory.join("archive");
     if !archive.is_dir() {

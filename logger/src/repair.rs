@@ -1,5 +1,5 @@
-//! Retransmits frames and events of the current epoch to nodes that missed them. Also serves the log to the
-//! candidate that holds this logger's promise.
+//! Retransmits frames and events of the current epoch to nodes that missed them. During a failover, also
+//! serves the log to the candidate sequencer that this logger has given its promise (vote).
 
 use crate::event_journal::EventJournal;
 use crate::frame_log::FrameLog;

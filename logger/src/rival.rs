@@ -9,7 +9,8 @@ use wire::{Nanos, Seq};
 /// much sooner.
 const REPORTED_AFTER: Nanos = Nanos(5 * Nanos::SECOND.0);
 
-/// Tracks the commit progress of the latest leader that this logger's promise forbids following.
+/// Watches the heartbeats of a leader that this logger has promised to reject, to detect whether that leader
+/// is nevertheless still committing.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RivalLeader {
     leader: Promise,

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 /// The subdirectory of the logger's directory that holds the copies.
 const FOLDER: &str = "set-aside";
-/// A marker file in `FOLDER` that flags a loss which no operator has accepted. The operator deletes it to
-/// clear the alarm.
+/// A marker file in `FOLDER`, created when the cluster has lost committed frames without an operator's
+/// consent. The logger raises an alarm until an operator deletes the file.
 const LOST: &str = "LOST";
 const SEGMENT_LEN: u64 = 4 << 20;
 

@@ -1,5 +1,5 @@
-//! The thread that moves archived segments to another disk. Seals and a snapshot go with them, so that the
-//! archive alone is enough for a restore.
+//! The thread that moves archived segments to another disk. Their stored hashes (seals) and a snapshot go
+//! with them, so that the archive alone is enough for a restore.
 
 use crate::relocate;
 use anyhow::Context;

@@ -140,8 +140,9 @@ impl Copies {
     }
 
     /// Keeps a cluster from starting empty when its archive shows that it has history. If the archive has
-    /// frames, a logger with an empty log blocks here until a peer reports history too. This holds up the
-    /// first epoch, which needs every logger.
+    /// frames, a logger with an empty log blocks here until some peer reports that it has history, from which
+    /// this logger can catch up. While it blocks, no new, empty cluster can start, because the first epoch
+    /// needs every logger.
     pub(super) fn await_history(&self, shutdown: &Shutdown) -> anyhow::Result<()> {
         let Some(archived) = self.archived(Stream::Frames).pop() else { return Ok(()) };
         let has_history = |peer: &Peer| {

@@ -15,19 +15,22 @@ use std::sync::mpsc::Receiver;
 use std::time::Duration;
 use wire::{Nanos, Seq};
 
-/// How many bytes of a segment to verify and hash between pauses. One step takes a fraction of a millisecond,
-/// which bounds the delay for syncs and other threads on this core, yet sealing still outpaces any writer.
+/// When a full segment is hashed (sealed), this many bytes are verified and hashed between pauses. Each step
+/// takes a fraction of a millisecond, which limits how long it can delay syncs and other threads on the same
+/// core. Hashing is still faster than any writer can fill segments.
 const SEALED_BYTES_PER_PAUSE: u64 = 128 << 10;
 /// How many bytes of a freshly written segment to hash between pauses. Its records are not verified again,
 /// which is four times faster.
 const FRESH_BYTES_PER_PAUSE: u64 = 512 << 10;
-/// Records are assumed to stay in the page cache for this long after being appended, or up to twice as long
-/// because of coarse sampling.
+/// How long after being appended a record is assumed to still be in the page cache, so that it can be hashed
+/// without being verified again. Because append times are only sampled, the effective limit can be up to
+/// twice this.
 const FRESH_FOR: Nanos = Nanos(30 * Nanos::SECOND.0);
 const SEALING_PAUSE: Duration = Duration::from_millis(1);
 /// The longest that a disk thread sleeps before checking for shutdown.
 const MAX_SLEEP: Duration = Duration::from_millis(50);
-/// How often the maintenance thread checks directories and archive limits while nothing is appended.
+/// While nothing is being appended, the maintenance thread wakes this often to check that the journals'
+/// directories still exist and whether segments can be archived.
 const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Histograms of the duration of syncs, by journal.
@@ -109,13 +112,14 @@ pub(super) struct MaintainedJournal {
     pub(super) freshness: Freshness,
 }
 
-/// Estimates which records were appended recently, from two samples of (time, last appended record).
+/// Estimates which records were appended so recently that they are still in the page cache, and can be hashed
+/// without being verified again. It keeps two samples of (time, last appended record).
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Freshness(Option<[(Nanos, u64); 2]>);
 
 impl Freshness {
-    /// Updates the samples and returns the sequence number of the last record that is too old to count as
-    /// fresh.
+    /// Updates the samples, and returns the sequence number of the last record that is too old to be assumed
+    /// to be still in the page cache.
     fn update(&mut self, now: Nanos, appended: u64) -> u64 {
         let [older, newer] = self.0.get_or_insert([(now, appended); 2]);
         match now.since(newer.0).0 / FRESH_FOR.0 {
@@ -141,8 +145,8 @@ impl MaintainedJournal {
         Ok(sealing != Sealing::Done)
     }
 
-    /// Archives segments if the archive limit has been updated. After an error, the next update triggers a
-    /// retry.
+    /// Archives the segments that end before the oldest retained snapshot. Does nothing unless that snapshot
+    /// has been reported since the last call. After an error, the next report triggers a retry.
     fn archive(&mut self) {
         let Some(oldest) = self.archive_limit.as_ref().and_then(ArchiveLimit::take) else { return };
         let snapshot = oldest.position.seq;
@@ -216,7 +220,8 @@ pub(super) fn maintain_journals(
             return Ok(Progress::Done);
         }
         if !is_full && tasks.maintained.iter().all(|journal| journal.syncer.unsealed() == 0) {
-            // The next step is the same whether an append, the timeout or the shutdown ends this wait.
+            // There is nothing to do, so wait for an append. Ignore the result: the work that follows is the
+            // same whether an append, the timeout or a shutdown ends the wait.
             let _ = appends.recv_timeout(IDLE_INTERVAL);
         }
         seal_and_archive(&mut tasks, &mut log_rate_limit, clock, shutdown)?;

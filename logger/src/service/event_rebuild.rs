@@ -65,8 +65,9 @@ impl EventRebuild {
 
 impl EventComputer for EventRebuild {
     fn compute(&self, from: Outbound, send: &mut dyn FnMut(Vec<u8>) -> bool) -> bool {
-        // A replay needs as much memory as an engine, so decline the first request unless it starts at the
-        // very beginning. The logger then asks the other engines, which usually have the event.
+        // Replaying the log needs as much memory as an engine, so it is a last resort. Decline the first
+        // request for an event; the logger then asks the other engines, which usually have it. Replay only if
+        // the same event is requested again, or if it is the earliest event that this log can regenerate.
         let is_repeated = self.requested.swap(from.0, Ordering::Relaxed) == from.0;
         let Some(first) = self.first_event().filter(|first| *first <= from) else { return false };
         if !is_repeated && from != first {

@@ -24,7 +24,8 @@ const RIVAL: &str = "ACKNOWLEDGED ORDERS MAY BE LOST: the other loggers commit i
 pub(super) struct WatchedState {
     /// The log's last committed position.
     pub(super) committed: Position,
-    /// Whether a leader that this logger rejects keeps committing.
+    /// Whether a leader that this logger has promised to reject is still committing, which implies that other
+    /// loggers have lost their promises.
     pub(super) has_rival: bool,
 }
 

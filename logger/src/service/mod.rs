@@ -176,11 +176,13 @@ struct LoggerService {
     threads: DiskThreads,
     /// The thread that syncs after appends; `None` if acknowledgements do not wait for syncs.
     committer: Option<Thread>,
-    /// The end of the log and the offered acknowledgement when the disk threads were last woken.
+    /// The values of two positions when the disk threads were last woken: the end of the log, and the last
+    /// position handed to the syncing thread to acknowledge. The threads are woken again when either changes.
     woken_at: [Position; 2],
     /// The end of the event journal when the maintenance thread was last woken.
     next_event: Option<u64>,
-    /// The address of the duplicate process last reported to the health check, if any.
+    /// The address of another process that is running with this logger's node id, as last reported to the
+    /// health check.
     duplicate: Option<SocketAddr>,
     /// The epoch to which the stored events belong, for the history server.
     event_epoch: JournalEpoch,

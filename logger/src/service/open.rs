@@ -35,8 +35,8 @@ pub(super) fn options(started: &Started, stream: Stream) -> Options {
     }
 }
 
-/// Verifies and repairs the journals, catches up from peers if the logger has no incarnation, and opens the
-/// node.
+/// Verifies and repairs the journals, catches up from peers if the logger has no incarnation (voting
+/// identity), and opens the node.
 pub(super) fn open(
     started: &Started,
     copies: &Copies,
@@ -122,7 +122,8 @@ pub(super) fn open(
     let syncers = Syncers { frames: frames.syncer(), events: events.as_ref().map(Journal::syncer) };
     let event_stream = events.is_some().then(|| configuration.follow_events(node)).transpose()?;
     let disk = LoggerDisk { frames, events, promise_store, unsynced };
-    // The check can accept anything, because a logger's catch-up never restores from a snapshot.
+    // The catch-up code, shared with other nodes, needs a snapshot loader. A logger never catches up from a
+    // snapshot, so this loader's check can accept anything.
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: |_| Ok(()) };
     let ports = LoggerPorts {
         control: started.control_group()?,
@@ -135,8 +136,8 @@ pub(super) fn open(
         status_publisher: StatusPublisher::open(configuration, node)?,
     };
     let node = LoggerNode::open(LoggerSettings::of(configuration, node, started.token()), ports, disk)?;
-    // If a sync had failed, `LoggerNode::open` has now durably ended the incarnation, so the marker can be
-    // cleared.
+    // Clear the journals' failed-sync markers. If one was set, `LoggerNode::open` has dealt with the possible
+    // data loss by durably giving up the logger's incarnation (voting identity).
     for syncer in syncers.events.iter().chain([&syncers.frames]) {
         syncer.forget_failed_sync()?;
     }

@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 /// Holds an id that Linux regenerates at each boot.
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 /// Tests change this environment variable to simulate a reboot. Its value is appended to the real boot id, so
-/// it cannot hide a real reboot. If it is left set by mistake, a logger may end its incarnation needlessly
-/// but never loses a frame.
+/// it cannot hide a real reboot. If it is left set by mistake, a logger may needlessly give up its
+/// incarnation (voting identity), but never loses a frame.
 const PRETENDED_BOOT: &str = "LOCKSTEP_PRETENDED_BOOT";
 /// The directories of a logger. Each may be on its own disk.
 const DIRECTORIES: [&str; 3] = [".", "log", "events"];
@@ -36,8 +36,9 @@ struct Note {
 }
 
 impl PageCache {
-    /// Reads the marker files. Call this before opening the journals, which would pull the watermark into the
-    /// page cache.
+    /// Reads the boot and mount ids recorded at the previous startup, and checks whether the file
+    /// `log/SYNCED` is still in the page cache. Call this before opening the journals, which would load that
+    /// file into the cache.
     pub(super) fn read(data: &Path) -> anyhow::Result<Self> {
         let pretended = std::env::var_os(PRETENDED_BOOT).map(|text| text.to_string_lossy().into_owned());
         if let Some(text) = &pretended {
@@ -66,8 +67,9 @@ impl PageCache {
         }
         match &self.mounts.before {
             Some(before) if !before.contains(UNKNOWN_MOUNT) => *before != self.mounts.now,
-            // There are no mount ids to compare, because an older release ran last or the file system has
-            // none. Fall back on the watermark file, which is still cached only if there was no unmount.
+            // There are no mount ids to compare, because the previous process was an older release or the
+            // file system provides none. Instead, check whether the file `log/SYNCED` was still in the page
+            // cache, which is possible only if the file system was not unmounted.
             _ => !self.is_watermark_cached,
         }
     }

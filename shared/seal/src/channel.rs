@@ -183,7 +183,8 @@ impl SecureChannel {
 fn handshake(key: &Key, purpose: ChannelPurpose, is_initiator: bool) -> HandshakeState {
     let params: NoiseParams = PATTERN.parse().expect("it is one of Noise's names");
     let psk = blake3::derive_key(CONTEXT, key.bytes());
-    // ring implements everything but the elliptic curve, and is several times as fast.
+    // Prefer the `ring` crate's primitives, which are several times as fast as the default ones. The default
+    // resolver supplies only the elliptic curve, which `ring`'s resolver lacks.
     let resolver = FallbackResolver::new(Box::new(RingResolver), Box::new(DefaultResolver));
     let built = Builder::with_resolver(params, Box::new(resolver))
         .psk(0, &psk)

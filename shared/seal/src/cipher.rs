@@ -36,8 +36,8 @@ impl SenderCipher {
     }
 }
 
-/// Uses the last bytes of the seal's fields as the nonce. They include the timestamp, which makes the nonce
-/// unique per sender.
+/// Builds the nonce from the last bytes of the fields in a datagram's authentication trailer. They include
+/// the timestamp, which makes the nonce unique per sender.
 fn nonce(fields: &[u8; FIELDS_LEN]) -> Nonce {
     Nonce::assume_unique_for_key(std::array::from_fn(|at| fields[FIELDS_LEN - NONCE_LEN + at]))
 }

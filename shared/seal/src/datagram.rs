@@ -29,7 +29,8 @@ const REPLAY_WINDOW_LEN: usize = 64;
 /// already seen later timestamps from the old one.
 const CLOCK_RESET_THRESHOLD: Nanos = Nanos::SECOND;
 
-/// The fields of a seal that the tag covers together with the datagram.
+/// The fields of a datagram's authentication trailer (its seal), apart from the tag. The tag authenticates
+/// these fields as well as the payload.
 #[derive(Clone, Copy, Debug, FromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]
 struct SealFields {
@@ -80,7 +81,7 @@ fn authentication_tag(key: &Key, bytes: &[u8]) -> [u8; TAG_LEN] {
     std::array::from_fn(|at| whole.as_bytes()[at])
 }
 
-/// Appends seals to datagrams. All memory is allocated at the start.
+/// Appends an authentication trailer (a seal) to each outgoing datagram. All memory is allocated up front.
 #[derive(Debug)]
 pub struct DatagramSealer {
     key: Key,
@@ -92,7 +93,7 @@ pub struct DatagramSealer {
 }
 
 impl DatagramSealer {
-    /// Creates a sealer with an output buffer of `room` bytes.
+    /// Creates a sealer with an output buffer of `capacity` bytes.
     #[must_use]
     pub fn new(key: Key, sender: SenderId, capacity: usize) -> Self {
         Self { key, sender, last: Nanos(0), sealed: Vec::with_capacity(capacity), cipher: None }
@@ -156,8 +157,8 @@ pub enum DatagramError {
         /// Whether the timestamp is in the future.
         is_ahead: bool,
     },
-    /// The datagram is a duplicate, or a duplicate cannot be ruled out because it is older than the replay
-    /// window or than this receiver.
+    /// The datagram was received before, or that cannot be ruled out because it is older than the replay
+    /// window or was sent before this receiver started.
     #[error("it was received before")]
     Replayed,
 }
@@ -187,7 +188,7 @@ impl ReplayWindow {
     }
 }
 
-/// Verifies and removes the seals of datagrams that arrive at one port.
+/// Verifies and strips the authentication trailers (seals) of the datagrams that arrive at one port.
 #[derive(Debug)]
 pub struct DatagramVerifier {
     key: Key,

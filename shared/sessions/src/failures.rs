@@ -2,7 +2,8 @@
 
 use std::any::Any;
 
-/// The failed calls of one machine. They are not part of the replicated state.
+/// Counts the requests and timers that have failed in one replica of a service. These counts are local, and
+/// not part of the replicated state.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Failures {
@@ -10,7 +11,8 @@ pub struct Failures {
     pub panics: u64,
     /// The message of the last panic.
     pub last_panic: String,
-    /// The number of timers that have panicked or were quarantined. No client learns of these.
+    /// The number of timers that had no effect, because they panicked or were dropped when an operator
+    /// quarantined (skipped) a frame. Unlike with a failed request, no client is notified.
     pub lost_timers: u64,
 }
 

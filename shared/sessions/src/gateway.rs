@@ -24,7 +24,7 @@ use std::ops::RangeInclusive;
 use wire::{AttachmentKind, Event, FrameError, Nanos, NodeId, Outbound, Rules};
 use zerocopy::IntoBytes;
 
-/// The time between two heartbeats to followers.
+/// The interval between heartbeats to followers, the clients that subscribe to publications.
 const HEARTBEAT_INTERVAL: Nanos = Nanos::from_millis(250);
 /// The response to every failed logon. It does not say which names exist.
 const LOGON_FAILED: &str = "this gateway requires a logon with a caller's name and its password or certificate. Check them; after several failures, wait before you try again";
@@ -47,7 +47,8 @@ pub struct ServiceFrontend {
     connections: BTreeMap<ConnectionId, Connection>,
     /// `None` if this gateway serves anonymous clients.
     logons: Option<Logons>,
-    /// Whether the log has activated the revision in which engines keep callers apart.
+    /// Whether the cluster supports named callers (authenticated clients) yet. A cluster that release 0.3.0
+    /// created does so only after an operator has run `activate`. Until then, logons are rejected.
     has_callers: bool,
     /// The parts received so far of a long reply. One reply's events are consecutive.
     long_reply: Vec<u8>,
@@ -60,10 +61,12 @@ pub struct ServiceFrontend {
     publications: Publications,
     /// The number of this gateway's last command whose response has committed.
     answered: u64,
-    /// The command number of the most recent probe; see [`Self::probe`].
+    /// The command number of the most recent probe, a no-op command that the gateway sends as a read barrier;
+    /// see [`Self::probe`].
     last_probe: u64,
-    /// Whether followers must be served in this duty cycle, because a publication, a fetched page or possibly
-    /// a probe's response has arrived.
+    /// Whether to revisit all subscriptions in this duty cycle. It is set when something that a subscriber
+    /// may be waiting for arrives: a new publication, older ones fetched from a logger, or a response while a
+    /// probe (a no-op command used as a read barrier) is outstanding.
     has_news: bool,
     restrictions: Restrictions,
     is_open: bool,
@@ -170,7 +173,8 @@ impl ServiceFrontend {
         while let Some((id, decision)) = self.logons.as_mut().and_then(|logons| logons.poll(now)) {
             self.handle_decision(now, id, decision, out);
         }
-        // A logon that has timed out gets no Error, so that its client tries again.
+        // Close a connection whose logon has timed out without sending an `Error` message. The client would
+        // treat that as a final rejection, whereas after a plain disconnect it tries again.
         while let Some(id) = self.logons.as_mut().and_then(|logons| logons.pending.poll_closed(now)) {
             self.disconnect(id, None, out);
         }
@@ -268,7 +272,8 @@ impl ServiceFrontend {
         idle.into_iter().for_each(|id| self.disconnect(id, None, out));
     }
 
-    /// Returns whether the connection may have more to send in the next cycle.
+    /// Transmits a connection's pending output, including any publications that are due to it. Returns
+    /// whether it may have more to send in the next cycle.
     fn send(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) -> bool {
         let is_behind = self.serve_follower(now, id, out);
         let Some(connection) = self.connections.get_mut(&id) else { return false };
@@ -302,7 +307,8 @@ impl ServiceFrontend {
                 }
             }
             Err(Obstacle::Missing(number, Missing::Removed)) => {
-                // Do not cache the miss: a retry may reach another logger that still has the publication.
+                // The logger that was asked no longer has this publication. Evict its response from the
+                // cache, because a retry may reach another logger that still has it.
                 self.publications.evict(number);
                 let text =
                     format!("the loggers do not have publication {number} any more: follow from a later one");
@@ -312,9 +318,10 @@ impl ServiceFrontend {
         false
     }
 
-    /// Sends a no-op command to find out whether a follower is ahead only because this gateway lags. Each
-    /// follower gets at most one probe. If the gateway cannot send commands now, it retries after a later
-    /// heartbeat.
+    /// Called when a subscriber asks to resume after a publication that this gateway has not seen. Sends a
+    /// no-op command (a probe) as a read barrier: if the publication is still unknown once the response
+    /// arrives, it is not in the log. At most one probe is sent per subscription. If the gateway cannot send
+    /// commands now, it retries after a later heartbeat.
     fn probe(&mut self, now: Nanos, id: ConnectionId, out: Out<'_>) {
         let Some(follower) = self.followers.get_mut(&id).filter(|it| it.probe.is_none()) else { return };
         if self.commands.admission.overload().is_none() && !self.restrictions.is_halted && !self.is_stopping {
@@ -327,7 +334,8 @@ impl ServiceFrontend {
     }
 }
 
-/// Returns the head in a snapshot's definitions, whose number is that of the next publication.
+/// Reads the message header that a service's engine stores in the definitions section of a snapshot. Its
+/// `number` is the number of the next publication, and its `kind` is `Activated` if callers may log on.
 fn announcement(snapshot: &SnapshotMetadata) -> Result<Head, FrameError> {
     protocol::read_event(&Event::read(snapshot.definitions())?).map(|(event, _)| event.head)
 }

@@ -18,7 +18,7 @@ pub(crate) struct ServiceLogon;
 impl LogonProtocol for ServiceLogon {
     const CERTIFICATE_SUFFICES: bool = true;
 
-    /// A service's log holds no passwords.
+    /// The exchange can store sessions' passwords in its log. A service cannot, so this type has no values.
     type LoggedPassword = Infallible;
 
     fn read_first_message(&mut self, unread: &mut [u8], longest: usize) -> FirstMessage {
@@ -67,7 +67,8 @@ impl Logons {
         Self { pending, verifier, waker: Arc::default() }
     }
 
-    /// Returns `None` if the configuration has neither passwords nor an authority for client certificates.
+    /// Sets up client authentication for a gateway. Returns `None` if the configuration has neither passwords
+    /// nor a CA for client certificates, in which case clients are anonymous.
     pub(crate) fn open(started: &Started) -> anyhow::Result<Option<Self>> {
         let fix = &started.description.fix;
         let limits = PendingLogonLimits::of(fix);
@@ -83,7 +84,8 @@ impl Logons {
         Ok(Some(Self { waker, ..Self::new(limits, Some(Box::new(thread))) }))
     }
 
-    /// Submits the waiting passwords, and returns the decision for the next one that has been checked.
+    /// Submits queued passwords to the verifier. If a check has finished, returns the connection and the
+    /// decision on its logon.
     pub(crate) fn poll(&mut self, now: Nanos) -> Option<(ConnectionId, LogonDecision)> {
         let verifier = self.verifier.as_mut()?;
         while verifier.has_room()

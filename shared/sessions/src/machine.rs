@@ -55,7 +55,8 @@ struct RunnerState {
     /// The number of the last publication.
     published: u64,
     timers: Timers,
-    /// Stored after the released layout, in snapshots of version 2.
+    /// The level of this crate's features that the log has activated. Serde skips it, so that this struct's
+    /// encoding stays as in snapshot version 1. Version 2 stores it separately, after the struct.
     #[serde(skip)]
     revision: Revision,
 }
@@ -91,8 +92,9 @@ impl EventWriter {
         self.emit(route, head, &[], payload, events);
     }
 
-    /// Emits a publication after number `last`, and returns its number. Each leading part of a long one takes
-    /// a number too, so that loggers can look it up. The final event counts these parts in its token.
+    /// Emits a publication and returns its number. `last` is the previous publication's number. A long
+    /// publication is split over several events, and each of them takes its own number so that loggers can
+    /// look it up. The `token` field of the final event holds the count of the events that precede it.
     fn publish(&mut self, last: u64, published: &Published, events: &mut EventSink) -> u64 {
         let (mut rest, mut parts) = (&published.body[..], 0);
         while rest.len() > MAX_BODY_BYTES {
@@ -108,8 +110,9 @@ impl EventWriter {
 }
 
 impl RunnerState {
-    /// Tells gateways the number of the next publication, and whether callers may log on. A gateway of release
-    /// 0.3.0 cannot read Activated, so it stops before it could send a private publication to everybody.
+    /// Builds the message header that tells gateways the number of the next publication and, by the kind
+    /// `Activated`, that callers may log on. A gateway of release 0.3.0 cannot parse that kind and stops.
+    /// This is intended, since it would otherwise send private publications to every subscriber.
     fn announcement(&self) -> Head {
         Head::new(
             if self.revision.has_callers() { Kind::Activated } else { Kind::Following },
@@ -161,7 +164,8 @@ impl<S: Service> Runner<S> {
         }
     }
 
-    /// Raises the service's version and this crate's revision. Neither is ever lowered.
+    /// Executes an operator's activation command. It can raise both the version of the user's service and the
+    /// revision (feature level) of this crate. Neither is ever lowered.
     fn activate(&mut self, command: &RulesVersion, events: &mut EventSink) -> Result<(), UnknownRules> {
         let known = |asked: Rules, newest: u8| {
             let known = u8::try_from(asked.0).ok().filter(|asked| *asked <= newest);
@@ -310,7 +314,8 @@ impl<S: Service> Machine for ServiceMachine<S> {
         // Buffer the output, because serializers write a few bytes at a time.
         let mut to = io::BufWriter::new(to);
         write_own_state(&self.sessions, &self.runner.state, &mut to)?;
-        // A snapshot can precede the log's first activation, but a service knows no version below 1.
+        // The version is 0 until the log activates one, and a snapshot can be taken before that. A service's
+        // versions start at 1, so pass at least 1.
         self.runner.spare.snapshot_at_version(self.runner.state.version.max(1), &mut to)?;
         to.into_inner().map(drop).map_err(io::IntoInnerError::into_error)
     }
@@ -319,7 +324,8 @@ impl<S: Service> Machine for ServiceMachine<S> {
         if self.runner.state.revision.extends_snapshots() { 2 } else { 1 }
     }
 
-    /// Restores only one copy of the service, because the engine's two copies are in memory too.
+    /// Checks that a snapshot can be restored. To save memory, this builds only one copy of the service
+    /// instead of the usual two, since the running engine's two copies are still in memory.
     fn check_snapshot(from: &mut impl Read) -> io::Result<()> {
         let mut bytes = Vec::new();
         from.read_to_end(&mut bytes)?;

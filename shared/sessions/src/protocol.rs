@@ -14,14 +14,16 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, TryFromBytes};
 pub const COMMAND_KIND: u8 = 0x3F;
 /// The event header `kind` that all service events share.
 const EVENT_KIND: u8 = 0xF0;
-/// Publications are stored as reports of a pseudo-session. Report numbers have only 32 bits, so numbering
-/// rolls over to the next session id after this many publications.
+/// Loggers look up events by session id and report number, so publications are numbered as the reports of a
+/// dummy session. Report numbers have only 32 bits, so after this many publications the numbering continues
+/// under the next session id.
 pub(crate) const PUBLICATIONS_PER_SESSION: u64 = 1 << 31;
 
 /// The attachment with a caller's name: the authenticated sender of a command, or the only recipient of a
 /// publication.
 pub const CALLER: AttachmentKind = AttachmentKind::ActsFor;
-/// The bytes that frame two attachments: a head of three bytes for each, and the trailer.
+/// The framing overhead of an event's two attachments (the caller's name and the payload): a three-byte
+/// header for each, plus one trailer.
 const ATTACHMENT_OVERHEAD: usize = 2 * 3 + wire::attachment::TRAILER_LEN;
 
 const _: () = assert!(

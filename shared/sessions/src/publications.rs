@@ -24,9 +24,10 @@ pub(crate) struct Entry {
     pub(crate) history: u64,
     /// The only caller that may read the publication. It is empty if all may.
     recipient: Box<[u8]>,
-    /// Whether a later entry completes this one.
+    /// Whether this entry is a non-final part of a long publication, which is split over consecutive entries.
     is_part: bool,
-    /// How many of the entries just before this one are its leading parts.
+    /// For the final entry of a long publication, how many of the preceding entries hold its earlier parts.
+    /// It is 0 otherwise.
     parts: u64,
     body: Box<[u8]>,
 }
@@ -39,7 +40,8 @@ impl Entry {
         Self { history: chain.0, recipient, is_part, parts: head.token, body: body.into() }
     }
 
-    /// Whether a follower that has logged on as `caller` gets a publication under this entry's number.
+    /// Whether this entry should be delivered to a subscriber that has logged on as `caller`. It must be
+    /// addressed to that caller or to everyone, and must not be a non-final part of a long publication.
     pub(crate) fn is_for(&self, caller: &[u8]) -> bool {
         !self.is_part && (self.recipient.is_empty() || *self.recipient == *caller)
     }
@@ -109,7 +111,8 @@ impl Publications {
         page.ok_or(Missing::NotFetched)?.1.get(number).ok_or(Missing::Removed)
     }
 
-    /// The whole body of publication `number`, whose entry is `last`. The error names a missing part.
+    /// Returns the whole body of publication `number`, joining its parts if it was split. `last` is the entry
+    /// stored under `number`. The error gives the number of a part that is not in memory.
     pub(crate) fn body<'a>(&self, number: u64, last: &'a Entry) -> Result<Cow<'a, [u8]>, (u64, Missing)> {
         if last.parts == 0 {
             return Ok(Cow::Borrowed(&last.body[..]));

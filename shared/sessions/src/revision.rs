@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The revision that a log has activated. The default is that of release 0.3.0.
+/// The level of this crate's features that a cluster's log has activated. It is separate from the version of
+/// the user's service. The default, 0, is the behaviour of release 0.3.0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Revision(pub(crate) u8);
 
@@ -17,7 +18,7 @@ impl Revision {
         self.0 >= 1
     }
 
-    /// Whether a quarantine can drop the timers that are due at its frame.
+    /// Whether quarantining (skipping) a frame can also drop the timers that are due at that frame.
     pub(crate) fn quarantines_timers(self) -> bool {
         self.0 >= 1
     }

@@ -90,8 +90,8 @@ impl Context {
         self.version
     }
 
-    /// The name that the sender of the current request has proved by password or certificate. It is `None` in
-    /// a timer, and if the sender's gateway authenticates nobody.
+    /// The name of the client that sent the current request, as authenticated by password or certificate. It
+    /// is `None` in a timer callback, and if the client's gateway does not authenticate clients.
     #[must_use]
     pub fn caller(&self) -> Option<&str> {
         // Gateways accept only names in UTF-8.
@@ -127,7 +127,8 @@ impl Context {
     pub fn publish_to(&mut self, caller: &str, body: impl AsRef<[u8]>) {
         assert!(self.revision.has_callers(), "this cluster cannot publish to one caller yet: run `activate`");
         let body = checked(body.as_ref(), self.revision).to_vec();
-        // Nobody can log on with a name of another length, so such a message has no reader.
+        // Drop the message if `caller` is empty or too long. No client can log on under such a name, so no
+        // one could receive it.
         if (1..=MAX_CALLER_BYTES).contains(&caller.len()) {
             self.publications.push(Published { recipient: caller.into(), body });
         }

@@ -2,12 +2,14 @@
 //!
 //! The victim is the oldest entry of the caller that holds the most. One caller may therefore fill a table
 //! that nobody else needs, but cannot displace the entries of a caller that holds less. Anonymous clients
-//! count as one caller. Before revision 1 there is no other, so the victim is then the oldest entry of all.
+//! count as one caller. Until the log activates revision 1, all clients are anonymous, so the victim is
+//! simply the oldest entry.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A share's size and its oldest key. Keys are unique, so no two shares have the same rank.
+/// Orders callers for eviction: by the total size of a caller's entries, and then by the age of its oldest
+/// key. Keys are unique, so no two callers have the same rank.
 type Rank = (usize, Reverse<u64>);
 
 #[derive(Debug, Default)]

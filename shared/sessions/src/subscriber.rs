@@ -35,9 +35,12 @@ pub(crate) struct Subscriber {
     /// message had no hash, in which case only the publication number is checked.
     history: Option<u64>,
     is_checked: bool,
-    /// Whether `next` has passed numbers that are not for this follower since its last publication.
+    /// Whether publication numbers have been skipped since the last publication sent to this subscriber, for
+    /// example because they were addressed to another caller. The gap must be announced before the next
+    /// publication.
     has_skipped: bool,
-    /// The command number of the probe, once one has been sent.
+    /// The command number of the no-op that the gateway sent as a read barrier, to check whether this
+    /// subscriber's position exists. `None` if none was sent.
     pub(crate) probe: Option<u64>,
 }
 
@@ -106,9 +109,10 @@ impl Subscriber {
             // need to fetch the previous one.
             Err(Missing::NotFetched) if claimed == 0 && self.next < publications.next() => {}
             Err(Missing::NotFetched) => return Err(Obstacle::Missing(self.next - 1, Missing::NotFetched)),
-            // Retention may remove the last publication of a quiet service, whose followers have missed
-            // nothing, so accept the position unchecked. A follower still gets an error if its next
-            // publication has been removed too.
+            // The loggers no longer have the publication whose hash the subscriber sent. If a service
+            // publishes rarely, retention can remove even its latest publication although the subscriber has
+            // missed nothing. So accept the position unchecked. The subscriber still gets an error if the
+            // next publication that it needs has been removed too.
             Err(Missing::Removed) => {}
         }
         Ok(())

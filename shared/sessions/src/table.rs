@@ -9,14 +9,16 @@ use std::collections::BTreeMap;
 /// The maximum number of open sessions. Opening another evicts the least recently used session of the caller
 /// that has the most. The limit affects the outcome of replaying a log, so it must never change.
 pub const MAX_SESSIONS: usize = 65_536;
-/// The maximum total size of the kept replies that are longer than [`MAX_BODY_BYTES`]. It affects outcomes,
-/// so changing it needs a new revision.
+/// The maximum total size of the long replies (over [`MAX_BODY_BYTES`]) that are kept for retries. The limit
+/// affects the outcome of replaying a log, so it may change only with a new revision that the log activates.
 const MAX_LONG_REPLY_BYTES: usize = 64 << 20;
-/// How often a long reply is sent to a client that has not said that it can read it. Other clients may read
-/// it all the same, but the Rust client of release 0.3.0 reconnects and asks again until it times out.
+/// How many times a long reply is sent to a client that did not declare support for long replies when it
+/// opened its session. Some such clients can read one anyway. The Rust client of release 0.3.0 cannot, and
+/// without this limit it would reconnect and retry until it timed out.
 const MAX_UNANNOUNCED_COPIES: u8 = 8;
-/// The payload of Expired for a reply that cannot be delivered. Only a retry gets it, so a client of release
-/// 0.3.0 reports that the request may have been executed, and does not repeat it in a new session.
+/// The payload of the `Expired` response when a request was executed but its long reply cannot be delivered.
+/// This response is sent only to a retry. That matters for a client of release 0.3.0: on `Expired` after a
+/// retry, it reports that the request may have been executed, instead of repeating it in a new session.
 const REPLY_LOST: &[u8] =
     b"the request was executed, but its reply is no longer kept, or too long for this client";
 
@@ -36,7 +38,8 @@ struct Session {
     details: Details,
 }
 
-/// The fields that a session has since revision 1.
+/// The session fields that revision 1 added for named callers and long replies. Snapshots store them
+/// separately from the rest of the session.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Details {
     /// The caller that opened the session. It is empty for an anonymous client.
@@ -53,7 +56,8 @@ impl Session {
         self.token == head.token && self.details.caller == caller
     }
 
-    /// Replaces the last reply by that of the request in `frame`. `None` means that the request has failed.
+    /// Stores the reply to the request with sequence number `frame`, replacing the session's previous reply.
+    /// A `reply` of `None` means that the request failed.
     fn set_reply(&mut self, frame: u64, reply: Option<&[u8]>, long: &mut LongReplies) {
         long.remove(self.details.long_reply.take());
         self.has_failed = reply.is_none();
@@ -68,7 +72,8 @@ impl Session {
         }
     }
 
-    /// The response to one copy of the last request.
+    /// Returns the response to the session's last request. Called for the first transmission and for every
+    /// retry.
     fn respond<'a>(&'a mut self, long: &'a LongReplies) -> (Kind, &'a [u8]) {
         let Some(key) = self.details.long_reply else {
             return (if self.has_failed { Kind::Failed } else { Kind::Reply }, &self.reply[..]);
@@ -93,7 +98,7 @@ struct LongReply {
 struct LongReplies {
     /// Each reply, under the sequence number of the frame that produced it.
     by_frame: BTreeMap<u64, LongReply>,
-    /// The keys of `by_frame`, with sizes in bytes.
+    /// Tracks how many bytes of `by_frame` each caller holds, to choose which reply to evict.
     shares: Shares,
 }
 
@@ -114,7 +119,8 @@ impl LongReplies {
     }
 }
 
-/// What version 2 of the snapshot stores in addition to the released layout of a [`SessionTable`].
+/// The parts of a [`SessionTable`] that snapshot version 1 lacks. Version 2 stores them after the version 1
+/// fields.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct TableExtension<'a> {
     /// One entry for each session, in the order of their ids.
@@ -128,7 +134,8 @@ pub(crate) struct SessionTable {
     /// The LRU order: maps the sequence number of a frame that used a session to the session's id. Entries
     /// are refreshed lazily during eviction, not on every request.
     by_use: BTreeMap<u64, u64>,
-    /// The keys of `by_use`, each with size 1.
+    /// Tracks which keys of `by_use` belong to each caller, to choose which session to evict. Each session
+    /// counts as size 1.
     #[serde(skip)]
     shares: Shares,
     #[serde(skip)]
@@ -158,8 +165,9 @@ impl SessionTable {
         self.shares.insert(caller, frame, 1);
     }
 
-    /// Returns the response to the request in `frame`. Only a new request is passed to `execute`, which returns
-    /// the reply, or `None` for a failure. To any other caller, a session looks as if it did not exist.
+    /// Returns the response to the request in `frame`. Only a new request is passed to `execute`, which
+    /// returns the reply, or `None` for a failure. If `caller` is not the one that opened the session, the
+    /// response is the same as for a session that does not exist.
     pub(crate) fn request<'r>(
         &mut self,
         frame: u64,

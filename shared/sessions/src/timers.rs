@@ -8,8 +8,9 @@ use wire::{Nanos, Seq};
 pub(crate) struct Timers {
     by_id: BTreeMap<u64, Nanos>,
     by_time: BTreeSet<(Nanos, u64)>,
-    /// The frame after the last quarantined one, if that postponed a due timer. Snapshots need not store it,
-    /// because they are taken at frames without a request, which postpone nothing.
+    /// When an operator quarantines (skips) a request's frame, the timers due at it are postponed to the next
+    /// frame. This is the number of that next frame. Snapshots need not store it, because they are taken only
+    /// at frames without a request, and those never postpone timers.
     #[serde(skip)]
     postponed_to: Option<Seq>,
 }
@@ -39,9 +40,10 @@ impl Timers {
 
     /// Handles the timers that are due at a quarantined frame, and returns how many it has dropped.
     ///
-    /// The log does not say which call stopped the engines. If the frame has a request, the timers may be
-    /// sound, so they are postponed to the next frame. If it has none, or if that next frame is quarantined
-    /// too, they are dropped, because otherwise they would stop the engines at every frame.
+    /// An operator quarantines (skips) a frame that stopped the engines, but the log does not say whether its
+    /// request or a timer was at fault. If the frame has a request, the timers may be fine, so they are
+    /// postponed to the next frame. If it has no request, or if that next frame is quarantined too, the
+    /// timers are dropped, because otherwise they would stop the engines at every frame.
     pub(crate) fn quarantine(&mut self, frame: Seq, now: Nanos, is_request: bool) -> u64 {
         if is_request && self.postponed_to != Some(frame) {
             let is_due = self.by_time.first().is_some_and(|(due, _)| *due <= now);

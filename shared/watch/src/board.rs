@@ -27,8 +27,8 @@ use wire::{Nanos, NodeId, Position, Rules};
 
 /// A node is shown as silent if no status of it has arrived for this long.
 const SILENCE_TIMEOUT: Nanos = Nanos::SECOND;
-/// How long the warning about a duplicate node stays visible after reports from its two processes last
-/// alternated.
+/// If two processes run as the same node, their status reports alternate, and the board shows a warning. The
+/// warning stays visible for this long after the last alternation.
 const DUPLICATE_SHOWN_FOR: Nanos = Nanos(5 * Nanos::SECOND.0);
 /// How many seconds the log's time must be ahead of the clocks to count as a problem. A smaller lead is not
 /// worth a reset, since the log's time simply pauses until the clocks catch up.
@@ -53,7 +53,8 @@ struct NodeState {
     former: Option<Source>,
     /// When reports from two processes last alternated under this node's id, and the two addresses.
     duplicate: Option<(Nanos, [SocketAddr; 2])>,
-    /// Position and time of a status about a second earlier, for the rate.
+    /// The log position and arrival time of the status from which the next `rate` is measured. It is renewed
+    /// about once a second.
     rate_since: (u64, Nanos),
     /// The node's progress, in log positions per second.
     rate: u64,
@@ -65,8 +66,8 @@ pub struct StatusBoard {
     configuration: Configuration,
     socket: DatagramSocket,
     nodes: BTreeMap<NodeId, NodeState>,
-    /// The latest supplement of each node. It is stale if its process id differs from that of the latest
-    /// status.
+    /// Each node's latest supplement, a less frequent report with further details such as its problems. A
+    /// supplement is stale if its process id differs from the one in the node's latest status.
     supplements: BTreeMap<NodeId, Supplement>,
     comparison: DigestComparison,
     mismatch: Option<DigestMismatch>,
@@ -155,8 +156,8 @@ impl StatusBoard {
         self.nodes.get(&node).map(|known| &known.status)
     }
 
-    /// A node's latest supplement. `None` if the node has only just started or its release predates
-    /// supplements.
+    /// A node's latest supplement, the less frequent report with details such as its version and problems.
+    /// `None` if the node has only just started or its release predates supplements.
     #[must_use]
     pub fn supplement(&self, node: NodeId) -> Option<&Supplement> {
         let process = self.status(node)?.process;
@@ -326,7 +327,8 @@ fn record(nodes: &mut BTreeMap<NodeId, NodeState>, status: Status, peer: SocketA
         }
         known => {
             let (count, former, duplicate) = match known {
-                // The previous process has reported again, so this is a duplicate node and not a restart.
+                // This status comes from the process that reported before the current one. So the node was
+                // not restarted: two processes are running under its id.
                 Some(NodeState { count, source: last, former, .. }) if *former == Some(source) => {
                     (*count, Some(*last), Some((now, [last.1, peer])))
                 }

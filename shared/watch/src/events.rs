@@ -9,8 +9,9 @@ use wire::{Epoch, Nanos, NodeId, Seq};
 
 /// A node is silent if no status of it has arrived for this long.
 pub const SILENCE_TIMEOUT: Nanos = Nanos::SECOND;
-/// At startup, past decisions are collected from all supervisors for this long before they are reported,
-/// because the longest-running supervisor has the most accurate timestamps.
+/// At startup, the detector collects past leadership changes from all supervisors for this long before it
+/// reports them. It waits for all of them because a restarted supervisor may give its restart time instead of
+/// the time of the change.
 const COLLECT_TIME: Nanos = Nanos::from_millis(600);
 
 /// The minimum interval between repeated reports of the same duplicate node.
@@ -36,8 +37,8 @@ pub enum EventKind {
         node: NodeId,
         /// The reason.
         why: ChangeReason,
-        /// Whether the decision predates this detector. If so, the event's time may be that of a supervisor's
-        /// restart rather than of the decision.
+        /// Whether the supervisors made this decision before the event detector started. If so, the event's
+        /// time may be that of a supervisor's restart rather than of the decision.
         before: bool,
     },
     /// A sequencer leads: its epoch is open, and commands are committed in it.
@@ -85,11 +86,11 @@ pub enum EventKind {
         /// The engines and the position.
         dispute: Dispute,
     },
-    /// A dispute is decided.
+    /// The supervisors have resolved a dispute, which is a digest mismatch between two engines.
     DisputeSettled {
         /// The dispute's number.
         number: u64,
-        /// The engines that were found wrong.
+        /// The engines that were found to have diverged from the log, and were fenced.
         wrong: Vec<NodeId>,
     },
     /// The quorum of voting loggers was lost or restored.
@@ -170,7 +171,8 @@ impl EventDetector {
         };
         let known = self.nodes.get(&node).copied();
         let changed = known.filter(|known| known.process != status.process);
-        // If the previous process reports again, both processes are running.
+        // A new process id normally means a restart. But if the id is that of the node's previous process,
+        // two processes are running as this node.
         let is_duplicate = changed.is_some_and(|known| known.former == Some(status.process));
         let reported_at = known.and_then(|known| known.duplicate_reported_at);
         let reported_at = reported_at.filter(|at| now.since(*at) < DUPLICATE_REPORT_INTERVAL);

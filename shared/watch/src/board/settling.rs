@@ -24,7 +24,8 @@ const SUPPLEMENT_TIMEOUT: Nanos = Nanos::SECOND;
 /// The positions to reach are fixed near the beginning, so the wait ends under load too.
 #[derive(Clone, Debug, Default)]
 pub struct Settling {
-    /// Each node's report count at the start of the current phase, used to recognize newer reports.
+    /// How many status reports each node had sent when the wait began, used to recognize newer ones. The
+    /// counts are taken again once the commands in flight have been sequenced.
     counts: Option<BTreeMap<NodeId, u64>>,
     /// When the first status of the leading sequencer arrived.
     began_at: Option<Nanos>,
@@ -38,7 +39,8 @@ pub struct Settling {
     target_event: Option<Outbound>,
 }
 
-/// The statuses that have arrived since a phase began, each with its time.
+/// The latest status, with its arrival time, of each node that has reported since `Settling` last recorded
+/// the nodes' report counts.
 type Fresh<'a> = BTreeMap<NodeId, (&'a Status, Nanos)>;
 
 impl Settling {
@@ -104,7 +106,8 @@ impl Settling {
         missing
     }
 
-    /// The statuses that have arrived since this phase began.
+    /// The latest status of each node that has reported since `counts` was recorded. If `counts` is `None`,
+    /// records it first.
     fn fresh<'a>(&mut self, board: &'a StatusBoard) -> Fresh<'a> {
         let counted = || board.nodes.iter().map(|(node, known)| (*node, known.count)).collect();
         let counts = self.counts.get_or_insert_with(counted);

@@ -87,7 +87,7 @@ impl StatusBoard {
         table
     }
 
-    /// The faults that a node reports although it works.
+    /// The warnings that a node reports: faults that do not stop it from working.
     #[must_use]
     pub fn warnings(&self, node: NodeId) -> Vec<String> {
         self.supplement(node).map_or_else(Vec::new, node::Supplement::warnings)
@@ -160,7 +160,8 @@ fn detail(status: &Status, name: impl Fn(NodeId) -> String) -> String {
     }
 }
 
-/// A line for the open dispute, and one for each engine that was found wrong.
+/// Formats one line for the open dispute (a digest mismatch between two engines), if there is one, and one
+/// line for each engine that was fenced for having diverged.
 fn dispute_lines(disputes: &Disputes, name: impl Fn(NodeId) -> String) -> String {
     let Disputes { number, open, fenced } = disputes;
     let mut lines = String::new();

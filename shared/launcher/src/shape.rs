@@ -13,8 +13,8 @@ pub enum Shape {
     OneRoleAHost,
 }
 
-/// The core roles, in the order in which a client's order passes through them. This matters because nodes
-/// that share a thread run in the order in which they are listed.
+/// The core roles, in the order in which a client's order passes through them. Generated configurations list
+/// the nodes of a process in this order.
 pub const CORE_ROLES: [&str; 5] = ["gateway", "sequencer", "engine", "logger", "supervisor"];
 
 impl Shape {

@@ -18,11 +18,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use wire::{CommandBody, CommandKind, Frame, FrameError, Incarnation, Nanos, NodeId, Position, prelude};
 
-/// The number of an instance's first command, which must be its `GatewayOpen`.
+/// The number of the first command that a gateway sends after it starts. That command must be a
+/// `GatewayOpen`.
 const FIRST_NUMBER: u64 = 1;
 
-/// A gateway instance broke the protocol. Nothing more is accepted from it; the gateway needs a new
-/// incarnation.
+/// A gateway broke the protocol. The sequencer accepts no more of its commands until it restarts with a new
+/// incarnation number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProtocolViolation {
     /// The instance.
@@ -42,7 +43,7 @@ pub enum ViolationKind {
     NotAllowed(u8),
     /// The gateway, incarnation or command number in the frame header does not match the packet.
     OtherOrigin,
-    /// The instance's first command is not `GatewayOpen`, or a later command is.
+    /// The gateway's first command after it started is not `GatewayOpen`, or a later command is.
     MisplacedOpen,
 }
 
@@ -71,17 +72,18 @@ impl fmt::Display for ProtocolViolation {
 pub struct SequencingCounters {
     /// Gateway commands sequenced.
     pub stamped: u64,
-    /// Packets dropped because they came from an unknown gateway, or from a superseded or closed instance.
+    /// Packets dropped because they came from an unknown gateway, or from a gateway incarnation that has been
+    /// replaced by a newer one or has violated the protocol.
     pub rejected_packets: u64,
     /// Packets dropped because of a corrupt command, which then has to be retransmitted.
     pub damaged_packets: u64,
-    /// Instances closed for a violation of the protocol.
+    /// The number of gateway incarnations that were cut off for violating the protocol.
     pub closed_instances: u32,
     /// How often commands started queueing because the limit on uncommitted frames was reached.
     pub waits: u64,
 }
 
-/// Receives the gateways' commands and sequences them, preserving each instance's order.
+/// Receives the gateways' commands and sequences them, preserving the order in which each gateway sent them.
 #[derive(Clone, Debug)]
 pub struct CommandSequencer {
     schema: &'static dyn Schema,
@@ -93,8 +95,9 @@ pub struct CommandSequencer {
 }
 
 impl CommandSequencer {
-    /// Creates the command sequencer for a new epoch. Each gateway's stream resumes after its last command in
-    /// the adopted log, whose state is `stream_state`.
+    /// Creates the command sequencer for a new epoch. Each gateway's command stream resumes after that
+    /// gateway's last command in the log that the epoch inherits. `stream_state` is the state at the end of
+    /// that log.
     #[must_use]
     pub fn new(
         schema: &'static dyn Schema,
@@ -207,7 +210,8 @@ impl CommandSequencer {
         self.stamper.stamp_command(now, body, out)
     }
 
-    /// Sequences an already encoded command from the application's agenda.
+    /// Sequences an already encoded command that the sequencer originates for the application, such as a
+    /// scheduled phase change.
     pub fn stamp_encoded(
         &mut self,
         now: Nanos,
@@ -316,7 +320,8 @@ impl CommandSequencer {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct CommandStream {
     repair: GapRepair,
-    /// The number of the next command to sequence. It is counted separately in order to check `repair`.
+    /// The number of the next command to sequence. It duplicates a counter inside `repair`, so that an
+    /// assertion can detect a command that was skipped or delivered twice.
     next: u64,
     /// The instance broke the protocol: nothing more is accepted from it.
     is_closed: bool,
@@ -324,7 +329,8 @@ struct CommandStream {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct CommandStreams {
-    /// Every gateway that may send, with its highest opened incarnation.
+    /// Every gateway that may send commands, with its latest incarnation whose `GatewayOpen` has been
+    /// sequenced (0 if none).
     gateways: BTreeMap<NodeId, Incarnation>,
     /// At most two streams per gateway: its current instance, and a newer one whose `GatewayOpen` has not
     /// been sequenced yet.
@@ -367,8 +373,9 @@ impl CommandStreams {
             return None;
         }
         if !self.by_instance.contains_key(&instance) {
-            // Keep only the newest incarnation that has not opened yet. The current incarnation stays active
-            // until the new one's `GatewayOpen` is sequenced.
+            // A restarted gateway has a new incarnation, which is pending until its `GatewayOpen` is
+            // sequenced. Keep only the newest pending one. The current incarnation stays active in the
+            // meantime.
             let is_pending =
                 |other: &GatewayInstance| other.gateway == instance.gateway && other.incarnation > opened;
             let later =

@@ -18,8 +18,9 @@ impl FrameUpdate {
     }
 }
 
-/// The stream state and the application's agenda at a committed position. Built by replaying the log, either
-/// from the start or from a snapshot.
+/// What a sequencer needs in order to take over at a committed position: the state for continuing the log
+/// (`stream_state`), and the application's schedule of commands (`agenda`). Built by replaying the log,
+/// either from the start or from a snapshot.
 #[derive(Debug)]
 pub(crate) struct CommittedState {
     pub(crate) stream_state: StreamState,

@@ -15,8 +15,8 @@ const MAX_CONNECTIONS: usize = 32;
 
 #[derive(Debug)]
 pub(crate) struct ExitSignal {
-    /// Declared first so that it is dropped first. A supervisor treats a closed connection as an exit only if
-    /// its attempt to reconnect is refused.
+    /// Declared first so that it is dropped before the connections. A supervisor whose connection closes
+    /// tries to reconnect, and concludes that this process has exited only if that attempt is refused.
     listener: TcpListener,
     connections: VecDeque<TcpStream>,
     next_at: Nanos,

@@ -22,8 +22,8 @@ struct MonitoredGateway {
     heartbeat_at: Nanos,
     /// Whether there was a heartbeat in this epoch.
     is_alive: bool,
-    /// The presence last reported in this epoch. While this is `None`, the log may hold either value from an
-    /// earlier epoch.
+    /// Whether this leader last recorded the gateway in the log as reachable or as silent. `None` if it has
+    /// recorded neither, in which case the log may hold either value from an earlier epoch.
     reported: Option<Presence>,
 }
 
@@ -44,8 +44,8 @@ impl GatewayMonitor {
         if incarnation == Incarnation(0) {
             return;
         }
-        // A new incarnation needs no presence report, because its `GatewayOpen` already shows that it is
-        // alive.
+        // A newly started gateway (a new incarnation) needs no `GatewayPresence` command, because its
+        // `GatewayOpen` already shows in the log that it is alive.
         let reported = Some(Presence::Heard);
         let new = MonitoredGateway { incarnation, heartbeat_at: now, is_alive: true, reported };
         let known = self.gateways.entry(gateway).or_insert(new);

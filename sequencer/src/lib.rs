@@ -27,9 +27,9 @@
 //! - Commands from gateways are sequenced only while fewer than `rings.uncommitted` frames are uncommitted.
 //!   An adopted log, the frames that begin an epoch, a tick or a snapshot marker can exceed that limit.
 //! - Quarantined commands and snapshot positions are recorded in the log, so the log is self-contained.
-//! - Each step of the application's [`app::Agenda`] carries its scheduled time as its timestamp, and all
-//!   other frames before it have earlier timestamps. A log's last timestamp therefore shows which steps are
-//!   done.
+//! - Each scheduled command in the application's [`app::Agenda`] carries its scheduled time as its timestamp,
+//!   and all other frames before it have earlier timestamps. A log's last timestamp therefore shows which
+//!   scheduled commands it already contains.
 
 #![forbid(unsafe_code)]
 

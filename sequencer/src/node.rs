@@ -109,9 +109,10 @@ pub struct SequencerNode<T: Transport> {
     /// Buffers received and locally sequenced frames until they commit.
     following: CommittedStream<FrameUpdate>,
     committed_state: CommittedState,
-    /// Set when the state was loaded from a snapshot during recovery from data loss, so the logs may lack
-    /// frames that the snapshot covers. The state counts as committed only once an epoch that adopts it is
-    /// open.
+    /// Whether this sequencer's state must not be reported as committed yet. This is set when it loads a
+    /// snapshot while an operator is recovering the cluster from data loss, because the surviving logs may
+    /// lack frames that the snapshot covers. It is cleared once this sequencer leads an epoch that has
+    /// started to commit.
     is_unproven: bool,
     /// Quarantined commands, as the supervisors report them.
     quarantined: Vec<Quarantine>,
@@ -133,7 +134,8 @@ pub struct SequencerNode<T: Transport> {
     leaving_since: Option<Nanos>,
     /// When another sequencer last reported that it is ready to lead.
     successor_heard_at: Option<Nanos>,
-    /// Whether a gateway is waiting for an incarnation, so that the leader should send `UsedIncarnations`.
+    /// Whether a newly started gateway is waiting for the supervisors to issue its incarnation number. The
+    /// leader then tells them which numbers the log already contains (`UsedIncarnations`).
     are_incarnations_wanted: bool,
 }
 
@@ -311,8 +313,8 @@ impl<T: Transport> SequencerNode<T> {
         }
     }
 
-    /// Switches the subscription to the history session of `epoch`, which carries only the loggers' responses
-    /// to its candidate. This discards frames from earlier leaders that are still in flight.
+    /// Switches the subscription to the MoldUDP64 session in which loggers send their logs to the candidate
+    /// for `epoch`. This discards frames from earlier leaders that are still in flight.
     fn subscribe_to_history(&mut self, epoch: Epoch) {
         let next = self.following.committed().seq.next();
         self.ports.subscription.begin_session(self.settings.names.of(StreamKind::History, epoch), next.0);
@@ -326,8 +328,8 @@ impl<T: Transport> SequencerNode<T> {
 
     fn receive_acks(&mut self) -> anyhow::Result<usize> {
         let Self { state, following, ports, settings, .. } = self;
-        // A candidate ignores acknowledgements. It adopts the log after the position that was committed at
-        // the grant, so that position must not move.
+        // A candidate ignores acknowledgements. It fetches the log from the position that was committed when
+        // its epoch was granted, so its commit index must not move until the epoch begins.
         let counts = !matches!(state, SequencerState::Candidate(_));
         let mut handle = |ack: Option<Ack>| {
             if let Some(ack) = ack.filter(|ack| counts && ack.cluster == settings.cluster) {
@@ -411,8 +413,8 @@ impl<T: Transport> SequencerNode<T> {
         let gateways = settings.gateways.keys().copied();
         let mut sequencer =
             CommandSequencer::new(settings.schema, stamper, gateways, &stream_state, settings.gap);
-        // The agenda catches up on steps scheduled since the log's last timestamp. A new log has none to
-        // catch up on.
+        // Scheduled commands that fell due after the log's last timestamp were missed and must still be
+        // sequenced. A new log has missed none, so start from the current time.
         let since = if parent == Position::GENESIS { time } else { stream_state.timestamp() };
         let rules =
             if stream_state.has_rules() { stream_state.rules() } else { settings.schema.newest_rules() };
@@ -471,8 +473,8 @@ impl<T: Transport> SequencerNode<T> {
         Ok(())
     }
 
-    /// Runs `stamp`, publishes each frame that it produces, and buffers the frame until it commits, as a
-    /// standby would.
+    /// Calls `stamp` to sequence commands. Each resulting frame is published, and then buffered until it
+    /// commits, just as a standby buffers the frames that it receives.
     fn stamp_own<R>(
         &mut self,
         stamp: impl FnOnce(&mut CommandSequencer, &mut dyn FnMut(&[u8])) -> R,
@@ -506,8 +508,8 @@ impl<T: Transport> SequencerNode<T> {
                     };
                     let SequencerState::Leader(leader) = state else { return };
                     let capacity = match leader.sequencer.time_limit() <= time {
-                        // A scheduled step is due. Queue incoming requests until it has been sequenced, so
-                        // that they cannot overtake it.
+                        // A scheduled command, such as a market open, is due. Queue incoming requests until
+                        // that command has been sequenced, so that they cannot overtake it.
                         true => 0,
                         false => settings.max_uncommitted.saturating_sub(following.uncommitted()),
                     };

@@ -9,8 +9,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use wire::{Nanos, NodeId};
 
-/// A gateway is declared silent after this many failover timeouts. Waiting is worthwhile: the declaration can
-/// cancel its clients' orders, and there is no standby to fail over to.
+/// A gateway is declared silent after this many failover timeouts. The wait is long because declaring a
+/// gateway silent can cancel its clients' orders, and doing so sooner gains nothing: a gateway has no standby
+/// to fail over to.
 const SILENT_FAILOVERS: u64 = 8;
 
 /// The settings of a sequencer.
@@ -73,8 +74,9 @@ impl SequencerSettings {
             loggers: addresses(Role::Logger),
             sequencers: addresses(Role::Sequencer),
             schema: configuration.schema(),
-            // Under backpressure, commands queue in the reorder window, so size it for all that a gateway can
-            // have in flight. Any beyond it would be dropped, and retransmitted only a few hundred at a time.
+            // Under backpressure, a gateway's commands queue in the reorder window, so make it large enough
+            // for all commands that a gateway can have in flight. Commands that did not fit would be dropped,
+            // and then retransmitted only a few hundred at a time.
             gap: GapConfig {
                 window: configuration.rings.reorder.max(configuration.rings.commands),
                 ..configuration.gap()

@@ -83,8 +83,9 @@ impl Stamper {
         self.last_time
     }
 
-    /// Clamps timestamps to below `before`, even if the clock has passed it. This reserves that time for a
-    /// scheduled step that must be sequenced first.
+    /// Keeps frame timestamps below `before`, even if the clock has passed that time. `before` is the time of
+    /// the next scheduled command, such as a market open, and no frame may carry that time or a later one
+    /// until that command has been sequenced.
     pub fn set_time_limit(&mut self, before: Nanos) {
         self.before = before;
     }
@@ -133,7 +134,8 @@ impl Stamper {
         self.write(now, |to, origin| frame::write(to, origin, body), Attachments::NONE, out)
     }
 
-    /// Stamps a command of the application's agenda.
+    /// Sequences an already encoded command that the sequencer originates for the application, and passes the
+    /// frame to `out`.
     pub fn stamp_encoded(
         &mut self,
         now: Nanos,

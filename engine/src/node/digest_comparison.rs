@@ -21,7 +21,8 @@ pub struct DigestComparison {
     token: u64,
     /// The interval of the engines' heartbeats.
     interval: Nanos,
-    /// The time of the first call to `compare`. Peers get one silence timeout from then to show up.
+    /// The time of the first call to `compare`. This engine concludes that it has no peers only after a full
+    /// heartbeat timeout has passed since then.
     began_at: Option<Nanos>,
     others: BTreeMap<NodeId, OtherEngine>,
     attested: Position,
@@ -157,7 +158,8 @@ impl DigestComparison {
         others.values().filter_map(move |other| other.differs.filter(|_| !silent))
     }
 
-    /// Returns the open dispute and its number, if this process is a party to it.
+    /// Returns the dispute (a digest mismatch that the supervisors are resolving) and its number, if one is
+    /// open and this process is one of its two engines.
     #[must_use]
     pub fn open_dispute(&self) -> Option<(u64, Dispute)> {
         let open = self.disputes.open.filter(|open| self.own_digest(open).is_some());
@@ -215,7 +217,8 @@ impl DigestComparison {
         self.others.values_mut().for_each(OtherEngine::reset);
     }
 
-    /// Adopts a new process token after being fenced, and discards all comparison results.
+    /// Switches to a new process token, and discards all comparison results. The supervisors have permanently
+    /// fenced the old token because this engine's state diverged.
     pub fn restart_as(&mut self, token: u64) {
         self.token = token;
         self.reset();

@@ -8,7 +8,8 @@ use engine_state::catch_panic;
 use std::fmt::Debug;
 use wire::{Digest, Frame, FrameError, Nanos, Position, Seq};
 
-/// A dispute that this engine has to investigate.
+/// A request to replay the log, in order to find out whether this engine or its peer is wrong at a position
+/// where their digests differ (a dispute).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplayRequest {
     /// The number of the dispute.
@@ -205,8 +206,8 @@ impl<M: Machine> DisputeReplay<M> {
     }
 
     /// Requests more history and returns the position at which the request ends. A new replay starts from the
-    /// newest snapshot up to the engines' last matching position, or up to the disputed position if they
-    /// never matched.
+    /// newest snapshot at or before the last position where the two engines' digests matched. If they never
+    /// matched, it starts from the newest snapshot at or before the disputed position.
     fn request_frames(&mut self, history: &mut dyn HistorySource<Replica<M>>) -> Position {
         let ReplayRequest { at, equal, .. } = self.request;
         let here = self.position();
@@ -260,8 +261,9 @@ impl<M: Machine> DisputeReplay<M> {
         let differs = if replayed == testimony.digest {
             DivergencePoint::Nowhere
         } else {
-            // The retained digests may show no mismatch if the engine has rebuilt its state since it reported
-            // the disputed digest.
+            // The digest that this engine reported is wrong, but its per-frame digests may show no mismatch
+            // if it has rebuilt its state since then. In that case, report only that it diverged at or before
+            // the disputed position.
             self.differs.unwrap_or(DivergencePoint::Before(*at))
         };
         ReplayFinding { number: *number, token: testimony.token, from: self.snapshot, replayed, differs }

@@ -32,12 +32,13 @@ pub struct FencedTwice {
 pub(super) struct DivergenceMonitor {
     comparison: DigestComparison,
     replayer: Box<dyn DisputeReplayer>,
-    /// The open dispute that involves this engine, with its number. Its replay is running or finished.
+    /// The digest mismatch involving this engine that the supervisors are currently resolving, with its
+    /// dispute number. The log replay for it is running or has finished.
     dispute: Option<(u64, Dispute)>,
     finding: Option<ReplayFinding>,
     poll_at: Option<Nanos>,
-    /// The dispute in which this engine was fenced, if that has happened since startup. A second time is
-    /// fatal.
+    /// The number of the dispute in which the supervisors found this engine's state wrong and fenced it, if
+    /// that has happened since startup. Being fenced a second time is fatal.
     fenced: Option<u64>,
 }
 
@@ -185,7 +186,8 @@ impl DivergenceMonitor {
         self.comparison.reset();
     }
 
-    /// Adopts a new process token after being fenced.
+    /// Switches to a new process token, because the supervisors have permanently fenced the old one for
+    /// diverging.
     pub(super) fn restart_as(&mut self, token: u64) {
         self.comparison.restart_as(token);
     }

@@ -4,8 +4,8 @@
 //! The engine with the highest term is hot. If its heartbeats stop, its designated successor claims the next
 //! term without a vote. This is safe because engines are deterministic and receivers deduplicate events by
 //! number. The timeout can therefore be short; it backs off after false takeovers, in which the replaced
-//! engine turns out to be alive. A successor that cannot hear the leading sequencer either assumes that it is
-//! partitioned, and does not take over.
+//! engine turns out to be alive. If the successor has also lost the leading sequencer's heartbeats, it
+//! assumes that it is itself partitioned, and does not take over.
 
 use cluster::{HotEngine, NodeHeartbeat, SuspicionTimeout};
 use wire::{EngineHeartbeat, Epoch, Nanos, NodeId, Outbound, Seq, Term};
@@ -18,8 +18,9 @@ const MAX_LAG_WHILE_READY: u64 = 32_768;
 
 const _: () = assert!(MAX_LAG_TO_BECOME_READY < MAX_LAG_WHILE_READY);
 
-/// Caps the backoff of the takeover timeout when the successor is muted, because clients then receive nothing
-/// until it takes over.
+/// The maximum to which the takeover timeout can back off if the standby engine does not publish events of
+/// its own. It is low because, after the hot engine fails, clients then receive nothing until the standby
+/// takes over.
 pub(crate) const MAX_TAKEOVER_TIMEOUT: Nanos = Nanos::from_millis(200);
 
 /// The heartbeat timeouts of an engine's failure detector.
@@ -78,8 +79,8 @@ pub struct FailoverState {
     /// Time of the last check whether this engine must take over.
     checked_at: Nanos,
     ready: bool,
-    /// Whether execution cannot proceed, for example because of a poison command. A blocked engine is not
-    /// ready.
+    /// Whether execution cannot proceed, for example because the next command has made the engine panic
+    /// before. A blocked engine is not ready.
     is_blocked: bool,
     /// The frame that the engine must execute before it can become ready.
     ready_after: Seq,
@@ -127,8 +128,9 @@ impl FailoverState {
             self.last_heartbeat =
                 self.last_heartbeat.filter(|last| (last.heartbeat.term, last.heartbeat.engine) == hot.rank());
         }
-        // Within a term, the supervisors' choice of successor overrides the hot engine's own. Their
-        // announcements are recognisable because only they name a snapshot writer.
+        // Both the supervisors and an engine that has taken over announce a successor for the term, and the
+        // supervisors' choice wins. Their announcements can be recognised because only they name a snapshot
+        // writer.
         let was_self_named =
             known.is_some_and(|known| known.successor.is_none() && known.snapshot_writer.is_none());
         if is_new || hot.snapshot_writer.is_some() || was_self_named {
@@ -143,8 +145,8 @@ impl FailoverState {
     /// Remembers which process a takeover replaced, so that a false takeover can be detected. If this process
     /// was the one replaced, the takeover is counted as false immediately.
     fn record_change(&mut self, now: Nanos, before: HotEngine, hot: HotEngine) {
-        // The new hot engine is evidently alive. If the previous takeover replaced it, that takeover was
-        // false.
+        // The new hot engine is evidently alive. If it is the engine that the previous takeover replaced,
+        // that takeover was a false alarm.
         self.check_takeover(now, hot.engine, hot.token, hot.term);
         let HotEngine { engine, token, .. } = before;
         // Do not count changes made by the supervisors (which name a snapshot writer): they may replace a
@@ -273,8 +275,9 @@ impl FailoverState {
         self.token
     }
 
-    /// Adopts a new process token after being fenced. The engine is then not hot until a new term names that
-    /// token.
+    /// Switches to a new process token, because the supervisors have permanently fenced the old one for
+    /// diverging. The cluster treats the engine as a new process, so it is not hot until it is chosen again
+    /// in a new term.
     pub fn restart_as(&mut self, token: u64) {
         self.token = token;
     }
@@ -306,8 +309,9 @@ impl FailoverState {
     /// Handles the start of a new epoch. An engine that is not ready must execute up to `known`, the last
     /// frame known to be in the cluster's log, before it becomes ready.
     pub fn handle_epoch(&mut self, known: Seq) {
-        // The previous sequencer was replaced rather than resuming after a stall. A hot engine that fell
-        // silent with it is presumed dead too, so do not restart the takeover timeout.
+        // The takeover timeout normally restarts when leader heartbeats resume after a gap. Here they come
+        // from a new leader, so the gap was a failure and not a stall. A hot engine that fell silent at the
+        // same time is presumed dead too, so cancel that restart.
         self.reconnected_at = Nanos(0);
         if !self.ready {
             self.ready_after = known;
@@ -319,8 +323,8 @@ impl FailoverState {
         (self.ready, self.ready_after) = (false, known);
     }
 
-    /// Sets whether execution is blocked by the quarantine filter or because no logger has the next frame. A
-    /// blocked engine becomes not ready at the next `handle_progress`.
+    /// Sets whether execution is blocked, either by the check for commands that make engines panic or because
+    /// no logger has the next frame. A blocked engine becomes not ready at the next `handle_progress`.
     pub fn set_blocked(&mut self, is_blocked: bool) {
         self.is_blocked = is_blocked;
     }

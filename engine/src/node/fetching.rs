@@ -101,7 +101,7 @@ impl<M: Machine> HistorySource<Replica<M>> for StateFetcher<M> {
 impl<M: Machine> SnapshotLoader for StateLoader<M> {
     type Snapshot = Replica<M>;
 
-    /// Loads the newest usable snapshot on the history that leads to `upto`.
+    /// Loads the newest usable snapshot whose position is in the log at or before `upto`.
     fn load_newest(&mut self, loggers: &[Peer], upto: Position) -> Option<(Position, Replica<M>)> {
         for (seq, from) in self.available_snapshots(loggers, upto.seq) {
             match self.load(loggers, upto, seq, from) {
@@ -164,9 +164,9 @@ impl<M: Machine> StateLoader<M> {
         snapshots::read(snapshot, &self.config, self.cluster).map_err(|unfit| self.reason(&unfit))
     }
 
-    /// Describes why a snapshot is unusable. During a restore, a snapshot with different limits also stops
-    /// the engine: replaying the log under this engine's limits would contradict results that clients have
-    /// received.
+    /// Describes why a snapshot is unusable. If the engine is rebuilding its live state and the snapshot was
+    /// written with other capacity limits than this engine's, this also records a fatal error. Replaying the
+    /// log under different limits could contradict results that clients have received.
     fn reason(&self, unfit: &Unusable<M>) -> String {
         if self.purpose == FetchPurpose::Restore && matches!(unfit, Unusable::OtherConfig(_)) {
             let _ = self.config_conflict.set(unfit.to_string());

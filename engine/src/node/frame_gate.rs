@@ -35,8 +35,8 @@ pub struct FrameGate {
     epoch: Epoch,
     /// Identifies the sequencer process that leads `epoch`.
     nonce: u64,
-    /// The last position that the epoch adopted from earlier epochs. `committed` below is the highest commit
-    /// position that its leader has reported.
+    /// `parent` is the last position that the current epoch inherited from earlier epochs. `committed` is the
+    /// highest commit position that the current leader has reported.
     parent: Position,
     committed: Position,
     /// The last executed position that is known to be committed.
@@ -45,14 +45,14 @@ pub struct FrameGate {
     tail: VecDeque<Position>,
     /// How many leading entries of `tail` are known to be in the current epoch's log.
     compared: usize,
-    /// The maximum length of the tail.
+    /// The maximum number of frames that may be executed speculatively, before they commit.
     limit: usize,
     hot: bool,
 }
 
 impl FrameGate {
-    /// Creates a gate in warm mode, positioned before the first frame. In hot mode it allows at most `limit`
-    /// uncommitted frames.
+    /// Creates a gate that is positioned before the first frame and lets only committed frames through. After
+    /// `set_hot(true)`, it also lets through up to `limit` uncommitted frames.
     #[must_use]
     pub fn new(limit: usize) -> Self {
         Self {
@@ -89,9 +89,9 @@ impl FrameGate {
         }
         (self.epoch, self.nonce) = (leading.epoch, leading.nonce);
         (self.parent, self.committed) = (leading.parent, leading.committed);
-        // A position includes the hash chain, so finding the epoch's parent in the tail verifies every frame
-        // up to it. Do not receive those frames again: the new sequencer may not have them, and falling back
-        // to the loggers would add delay.
+        // If the last frame that the new epoch inherited (its parent) is among the speculatively executed
+        // ones, its chain hash proves that all frames up to it are still valid. Do not receive those frames
+        // again: the new sequencer may not have them, and falling back to the loggers would add delay.
         self.compared =
             self.tail.iter().position(|position| *position == leading.parent).map_or(0, |at| at + 1);
         self.advance_committed();
@@ -177,7 +177,8 @@ impl FrameGate {
         self.committed
     }
 
-    /// Removes verified positions from the tail once they commit, since no later epoch can discard them.
+    /// Stops tracking speculatively executed frames once they are known to be in the current epoch's log and
+    /// have committed, since no later epoch can discard them.
     fn advance_committed(&mut self) {
         while self.compared > 0
             && let Some(&position) = self.tail.front()

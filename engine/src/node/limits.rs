@@ -37,7 +37,8 @@ impl LimitsComparison {
         Self { own, others: BTreeMap::new(), known_processes: BTreeMap::new(), next_send_at: Nanos(0) }
     }
 
-    /// Adopts a new process token after being fenced.
+    /// Switches to a new process token, because the supervisors have permanently fenced the old one for
+    /// diverging.
     pub(super) fn restart_as(&mut self, token: u64) {
         self.own.token = token;
     }

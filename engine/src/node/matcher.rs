@@ -37,8 +37,9 @@ const _: () = assert!(MAX_FRAMES_PER_CYCLE as u64 <= MAX_UNREPORTED_FRAMES);
 /// How many of the newest periodic digest samples (marks) a status report carries in addition to the current
 /// digest.
 const NEWEST_MARKS: usize = 4;
-/// How many widely spaced digest samples a status report carries. Under load, these give reports taken at
-/// different times a common position to compare.
+/// How many older, widely spaced digest samples a status report carries. Under load, two engines' reports may
+/// share none of their newest samples. The older ones still give them a common position at which to compare
+/// digests.
 const SPARSE_MARKS: usize = 2;
 /// The distance between the widely spaced digest samples in a status report, in frames.
 const SPARSE_MARK_INTERVAL: u64 = 16 * MARK_EVERY;
@@ -63,7 +64,8 @@ pub struct MatcherAgent<T: Transport, M: Machine> {
     heartbeats: node::MulticastSender<T::Socket>,
     poison_store: Box<dyn PoisonStore>,
     snapshot_writer: Box<dyn SnapshotTaker<M>>,
-    /// The generation in which the last snapshot began. A rebuild aborts a snapshot, which is not a failure.
+    /// The value of `generation` (the count of state rebuilds) when the last snapshot began. If it has
+    /// changed since, a rebuild aborted that snapshot, which is not reported as a failure.
     snapshot_generation: u32,
     snapshot_failure: Option<String>,
     /// The template for hot-engine heartbeats. Term, epoch and next event number are filled in when sending.
@@ -84,8 +86,8 @@ pub struct MatcherAgent<T: Transport, M: Machine> {
     generation: u32,
     /// The first frame with a known digest since the last rebuild.
     first: Seq,
-    /// Fault injection: when to misread orders, and the process token at startup (which `Once` is limited
-    /// to).
+    /// Fault injection: when to execute orders incorrectly, and the process token at startup. `Once` applies
+    /// only while the engine still has that token, that is, until it is fenced.
     #[cfg(lockstep_planted)]
     misreading: (app::PlantedMisreading, u64),
 }
@@ -233,7 +235,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
             None => Replica::empty(&self.config)?,
         };
         self.plant_misreading();
-        // Publish in the event session of the restored position's epoch until the next `EpochStart`.
+        // Each epoch's events are published in their own MoldUDP64 session. Use that of the restored
+        // position's epoch until the next `EpochStart` is executed.
         self.publisher.epoch = self.replica.position().epoch;
         let session = self.names.of(StreamKind::Events, self.publisher.epoch);
         self.events.begin_session(session, self.replica.outbound().0);
@@ -316,7 +319,8 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
     /// up.
     fn take_snapshot(&mut self) {
         if !self.instructions.writes_snapshots {
-            // Another engine writes this snapshot, and reports it if the failure persists.
+            // Another engine is the snapshot writer, so clear any failure that this engine was reporting.
+            // If the cause persists, that engine will report it.
             self.snapshot_failure = None;
             return;
         }
@@ -377,8 +381,9 @@ impl<T: Transport, M: Machine> MatcherAgent<T, M> {
         }
         self.is_muted = false;
         self.events.set_muted(false);
-        // Resend everything after the previous hot engine's last heartbeat, even though some of it may be
-        // duplicates. Receivers already have the earlier events or will request them.
+        // Resend all events that the previous hot engine had not yet published at its last heartbeat, even
+        // though it may have sent some of them afterwards. Receivers already have the earlier events or will
+        // request them.
         let published =
             self.instructions.published_before.filter(|(epoch, _)| *epoch == self.publisher.epoch);
         let first = published.map_or(self.replica.outbound(), |(_, next)| next);

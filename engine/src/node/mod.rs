@@ -112,8 +112,9 @@ pub struct EngineSettings<C> {
     pub misreading: app::PlantedMisreading,
 }
 
-/// Returns the maximum backoff factor for the takeover timeout. It is capped for a muted successor, because
-/// clients receive nothing until the takeover. A successor that already publishes can afford to wait longer.
+/// Returns the maximum backoff factor for the takeover timeout. It is capped if the standby engine is
+/// configured not to publish events, because clients then receive nothing between a failure and the takeover.
+/// A standby that already publishes can afford to wait longer.
 fn takeover_backoff(configuration: &Configuration) -> u32 {
     let timing = configuration.timing;
     let most = failover::MAX_TAKEOVER_TIMEOUT.0 / timing.takeover.0.max(1);

@@ -18,8 +18,9 @@ pub(super) struct QuarantineFilter {
     /// The quarantined positions. `None` until a supervisor has sent the list; nothing may execute before
     /// then.
     quarantined: Option<Vec<Position>>,
-    /// The state generation that the next two fields describe. `passed` is the inclusive range of frames
-    /// handed to the matching thread, and `skipped` lists those marked as quarantined.
+    /// `generation` counts the engine's state rebuilds, and the next two fields cover the time since the last
+    /// one. `passed` is the inclusive range of frames handed to the matching thread, and `skipped` lists
+    /// those that it was told to skip as quarantined.
     generation: u32,
     passed: Option<(Seq, Seq)>,
     skipped: Vec<Position>,
@@ -55,8 +56,9 @@ impl QuarantineFilter {
         (!self.stopped).then_some(Disposition::Execute)
     }
 
-    /// Records that a frame was handed to the matching thread. Returns true if the frame quarantines a
-    /// command that this generation has already executed, in which case the state must be rebuilt.
+    /// Records that a frame was handed to the matching thread. Returns true if it is a `Quarantine` frame for
+    /// a command that the engine has already executed since its last state rebuild, in which case the state
+    /// must be rebuilt again.
     pub(super) fn handle_taken(
         &mut self,
         generation: u32,
@@ -77,7 +79,8 @@ impl QuarantineFilter {
             cluster::invariant!(poison.at != at, "the poison command at {} is executed again", poison.at);
         }
         if self.poison.as_ref().is_some_and(|poison| poison.at.seq <= at.seq && poison.at != at) {
-            // The engine is past the poison command: it was either skipped or is not part of this history.
+            // The engine has moved past the position of the command that once made it panic, so that command
+            // was either skipped or is not in this log. Stop watching for it.
             self.poison = None;
         }
         match frame.command() {
@@ -88,8 +91,8 @@ impl QuarantineFilter {
         }
     }
 
-    /// Merges a supervisor's quarantine list. Returns true if this generation has already executed a newly
-    /// listed command, in which case the state must be rebuilt.
+    /// Merges a supervisor's quarantine list. Returns true if the engine has already executed a newly listed
+    /// command since its last state rebuild, in which case the state must be rebuilt again.
     pub(super) fn handle_quarantined(&mut self, quarantined: &[Quarantine]) -> bool {
         if self.quarantined.is_none() {
             tracing::info!(quarantined = quarantined.len(), "received the list of quarantined commands");
@@ -108,8 +111,9 @@ impl QuarantineFilter {
         passed && !self.skipped.contains(&position)
     }
 
-    /// Whether a missing quarantine list or an unquarantined poison command keeps the engine from reaching
-    /// frame `known`.
+    /// Whether the engine is unable to execute up to frame `known`. That is the case until the supervisors
+    /// have sent the quarantine list, and while a command that made the engine panic lies at or before
+    /// `known` and is not quarantined.
     pub(super) fn is_blocked(&self, known: Seq) -> bool {
         let listed =
             |at: &Position| self.quarantined.as_ref().is_some_and(|quarantined| quarantined.contains(at));

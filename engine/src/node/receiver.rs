@@ -38,7 +38,8 @@ use wire::{EngineHeartbeat, Nanos, NodeId, Position, Seq};
 /// The largest batch that the receiving thread executes inline. A larger one would delay receiving the next
 /// frames.
 const MAX_INLINE_FRAMES: u64 = 8;
-/// The frame by which a new log has activated its rules version.
+/// The sequence number of the `RulesVersion` frame in a new log, right after the first `EpochStart`. The
+/// active rules version is known once this frame has been executed.
 const RULES_ACTIVATED_BY: Seq = Seq(2);
 /// How often to log progress while the engine catches up.
 const PROGRESS_INTERVAL: Nanos = Nanos::SECOND;
@@ -289,9 +290,10 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         }
     }
 
-    /// Whether this engine should publish events, and therefore execute speculatively. Only the hot engine
-    /// and an undisputed successor in echo mode do. A third engine does not, so its state survives an epoch
-    /// change that forces the other two to rebuild.
+    /// Whether this engine should publish events, and therefore execute speculatively. The hot engine does.
+    /// So does its successor, if `standby = "echo"` is configured and its digest has no unresolved mismatch
+    /// with a peer's. A third engine executes only committed frames, so its state survives an epoch change
+    /// that forces the other two to rebuild.
     fn sends_events(&self) -> bool {
         let echoes = self.settings.standby == Standby::Echo && self.failover.is_successor();
         self.failover.is_hot() || echoes && !self.divergence.comparison().is_disputed()
@@ -320,8 +322,9 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         }
     }
 
-    /// Handles the supervisors' dispute state. If they have fenced this process, the engine stops publishing
-    /// and rebuilds its state under a new process token, which is not hot.
+    /// Handles the supervisors' dispute state. If they have fenced this process because its state diverged,
+    /// the engine stops publishing and rebuilds its state. It also takes a new process token, so that the
+    /// cluster treats it as a newly started standby.
     fn handle_disputes(&mut self, now: Nanos, disputes: &Disputes) -> anyhow::Result<()> {
         if !self.divergence.handle_disputes(disputes)? {
             return Ok(());
@@ -421,8 +424,9 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
         if taken > 0 && !(inline && try_match()?) {
             self.ring.wake_matcher();
         }
-        // Fast path: skip housekeeping if only frames arrived. After a rebuild it must run, because the
-        // matching thread needs the new generation's complete instructions and report.
+        // Fast path: skip the housekeeping below if only frames arrived. It must not be skipped just after a
+        // state rebuild has started, because it sends the matching thread the instructions and status for the
+        // new state.
         let continues = self.instructions.generation == self.generation && self.retry_at.is_none();
         if messages == 0 && taken > 0 && continues && now < self.due {
             return Ok(received);

@@ -29,7 +29,8 @@ pub(crate) enum Disposition {
 /// Metadata that the receiving thread passes along with each frame.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reception {
-    /// The engine's generation when the frame was received.
+    /// The engine's count of state rebuilds when the frame was received. The matching thread drops frames
+    /// that were queued before the latest rebuild.
     pub(crate) generation: u32,
     pub(crate) disposition: Disposition,
     /// The predecessor against which the frame's hash chain was already verified, or `None` if it was not

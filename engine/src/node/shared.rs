@@ -38,7 +38,7 @@ pub(crate) struct Instructions {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Report {
     pub generation: u32,
-    /// The last position of this generation that is known to be committed.
+    /// The last position accepted for execution since the latest state rebuild that is known to be committed.
     pub committed: Position,
     pub attested: DigestAgreement,
     pub epoch: Epoch,
@@ -104,12 +104,14 @@ pub(crate) struct Shared<M> {
     instructions: Mutex<Instructions>,
     report: Mutex<Report>,
     progress: Mutex<Progress>,
-    /// A generation, and the restored replica that it starts from. Other generations start empty.
+    /// A replica restored from a snapshot, with the number of the state rebuild (generation) that must start
+    /// from it. A rebuild with any other number starts from an empty state.
     initial_state: Mutex<Option<(u32, Box<Replica<M>>)>>,
     /// The digests after the most recent frames. `progress` defines the valid range.
     digests: DigestHistory,
-    /// The digests at the start of this generation and at recent snapshot commands. A dispute replay uses
-    /// them to check that a snapshot matches this engine's history.
+    /// The digests at the position where the last state rebuild started, and at recent snapshot commands.
+    /// When the log is replayed to resolve a digest mismatch, they are used to check that the starting
+    /// snapshot matches this engine's history.
     snapshot_digests: Mutex<VecDeque<(Seq, Digest)>>,
 }
 
@@ -154,14 +156,17 @@ impl<M> Shared<M> {
         *lock(&self.report)
     }
 
-    /// Stores the restored replica that `generation` starts from.
+    /// Hands the matching thread a replica restored from a snapshot, to use for state rebuild number
+    /// `generation`.
     pub(crate) fn set_initial_state(&self, generation: u32, replica: Box<Replica<M>>) {
         *lock(&self.initial_state) = Some((generation, replica));
     }
 
-    /// Takes the restored replica. `None` means that `generation` starts from an empty state.
+    /// Takes the replica that was restored from a snapshot for state rebuild number `generation`. `None`
+    /// means that this rebuild starts from an empty state.
     pub(crate) fn take_initial_state(&self, generation: u32) -> Option<Box<Replica<M>>> {
-        // The receiving thread may already have stored the state of a later generation, which must stay.
+        // The receiving thread may already have stored the replica for a later rebuild. Leave that one in
+        // place.
         let (stored, replica) = lock(&self.initial_state).take_if(|(stored, _)| *stored <= generation)?;
         (stored == generation).then_some(replica)
     }
@@ -196,7 +201,8 @@ impl<M> Shared<M> {
         self.digests.set(seq, digest);
     }
 
-    /// Returns the running digest after frame `seq`, if it is still retained and `generation` is current.
+    /// Returns the running digest after frame `seq`, if it is still retained and `generation` is the number
+    /// of the matching thread's latest state rebuild.
     pub(crate) fn digest_at(&self, generation: u32, seq: Seq) -> Option<Digest> {
         self.digests.get(seq, &|| self.digest_range(generation))
     }
@@ -212,9 +218,9 @@ impl<M> Shared<M> {
         digests.with_landmarks(earlier)
     }
 
-    /// Returns the range of valid digests, which is empty until the matching thread has reached `generation`.
-    /// No rebuild can start concurrently, because the receiving thread is both the only caller and the only
-    /// thread that starts one.
+    /// Returns the range of valid digests, which is empty until the matching thread has carried out state
+    /// rebuild number `generation`. No further rebuild can start during this call, because the receiving
+    /// thread is both the only caller and the only thread that starts one.
     fn digest_range(&self, generation: u32) -> DigestRange {
         let progress = self.progress();
         if progress.generation == generation {

@@ -23,8 +23,9 @@ use wire::Position;
 const PUBLISHED: u8 = 1;
 const FAILED: u8 = 2;
 
-/// The child is killed if reading its snapshot back takes this long. A service's `restore` that waits for a
-/// lock or a thread of the parent would otherwise prevent all later snapshots, and nobody would be told.
+/// The child is killed if reading its snapshot back takes this long. The check runs a custom service's
+/// `restore`, which would hang in the forked child if it waited for a lock or a thread of the parent. Without
+/// this timeout, that would silently block all later snapshots.
 const CHECK_TIMEOUT_SECONDS: u32 = 3_600;
 
 /// Writes snapshots to a store from a forked child, which publishes the file only when told to. The thread

@@ -3,8 +3,9 @@
 use archive::SnapshotStore;
 use wire::{Nanos, Seq};
 
-/// A point in time in the log, allowing for clock resets. If an operator has set the clock back, earlier
-/// frames with timestamps beyond the new time are treated as if they had the reset's time.
+/// A point in time in the log, allowing for clock resets. If an operator has set the log's time back, frames
+/// before that reset can have timestamps later than the time it was set to. Those frames are treated as if
+/// they had the reset's timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moment {
     at: Nanos,

@@ -8,7 +8,8 @@ use cluster::OperatorCommand;
 use wire::{Command, Nanos};
 
 impl<T: Transport> SequencerNode<T> {
-    /// Sequences the agenda's scheduled steps that are due, each timestamped with its scheduled time.
+    /// Sequences the application's scheduled commands (such as phase changes) that are due, each timestamped
+    /// with its scheduled time.
     pub(super) fn stamp_steps(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let (time, mut work) = (self.time(now), 0);
         while let SequencerState::Leader(leader) = &mut self.state
@@ -24,7 +25,8 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// Sequences the agenda's unscheduled commands, as far as the limit on uncommitted frames allows.
+    /// Sequences the commands that the application wants logged at no fixed time, such as configuration
+    /// changes, as far as the limit on uncommitted frames allows.
     pub(super) fn stamp_agenda(&mut self, now: Nanos) -> anyhow::Result<usize> {
         let (time, limit, mut work) = (self.time(now), self.settings.max_uncommitted, 0);
         while matches!(&self.state, SequencerState::Leader(leader) if leader.is_open_stamped)
@@ -43,8 +45,9 @@ impl<T: Transport> SequencerNode<T> {
         Ok(commands.len())
     }
 
-    /// Handles an operator's `ResetTime`. Restarts the agenda at its first step after the current time, and
-    /// requests a snapshot, which records the reset for readers that search the log by time.
+    /// Handles an operator's `ResetTime`. The application's schedule resumes with its first command after the
+    /// current time. This also requests a snapshot, because snapshots record time resets, and programs that
+    /// search the log by time need to know about them.
     pub(super) fn handle_time_reset(&mut self, now: Nanos) {
         let time = self.time(now);
         let SequencerState::Leader(leader) = &mut self.state else { return };

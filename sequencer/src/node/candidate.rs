@@ -30,8 +30,9 @@ impl CandidateState {
     fn poll(&mut self, now: Nanos) -> Option<CandidateAction> {
         let action = self.candidacy.poll(now)?;
         let AdoptedLog { committed, tail_limit, .. } = self.adopted_log;
-        // A log that ends at the committed position is adopted without a fetch, so nothing else discards the
-        // frames of an earlier holder that stopped responding.
+        // The candidate may have fetched frames from a logger that then stopped responding. Starting the next
+        // fetch normally discards them. If the log chosen instead ends at the committed position, there is no
+        // next fetch, so discard them here.
         if action == (CandidateAction::BeginEpoch { parent: committed }) {
             self.adopted_log = AdoptedLog::new(committed, tail_limit);
         }
@@ -150,7 +151,8 @@ impl<T: Transport> SequencerNode<T> {
             else {
                 break;
             };
-            // Pass no request time, because `Candidacy` applies its own timeout to the holder's stream.
+            // Pass `None` for the time since which frames have been missing, so that `catch_up` does not time
+            // out the retransmission. `Candidacy` has its own timeout for the logger that it fetches from.
             let progress = Progress::behind(adopted_log.last(), *upto, None);
             let Some(action) = ports.catch_up.poll(now, &progress) else { break };
             work += 1;
@@ -216,9 +218,10 @@ impl<T: Transport> SequencerNode<T> {
         Ok(work)
     }
 
-    /// Starts fetching the log to adopt, normally by retransmission from its holder. A bulk fetch is used if
-    /// the gap is large or this sequencer has no history. It is also used after a holder has failed to
-    /// respond, because the frames may have moved to the archive.
+    /// Starts fetching the log that the new epoch will continue, normally by requesting retransmission from
+    /// the logger that has it. A bulk fetch over TCP is used instead if the gap is large or this sequencer
+    /// has no history. It is also used after a logger has failed to respond, because the frames may have
+    /// moved to the archive.
     fn fetch(&mut self, now: Nanos, after: Position, upto: Position, is_first: bool) {
         if after == Position::GENESIS {
             self.discard_state();
@@ -226,8 +229,8 @@ impl<T: Transport> SequencerNode<T> {
         // Re-read the committed position, which loading a snapshot may have advanced since the grant.
         let after = self.following.committed();
         let Self { state: SequencerState::Candidate(candidate), ports, settings, .. } = self else { return };
-        // Discard anything fetched from a previous holder, because the new holder's log may have a different
-        // tail.
+        // Discard any frames fetched from a previously chosen logger, because the newly chosen logger's log
+        // may have a different tail.
         candidate.adopted_log = AdoptedLog::new(after, settings.max_uncommitted);
         let progress = Progress::behind(after, upto, None);
         if is_first {

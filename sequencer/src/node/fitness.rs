@@ -35,8 +35,8 @@ impl<T: Transport> SequencerNode<T> {
         );
     }
 
-    /// Applies any confirmed clock step, and steps down if a majority of the loggers' hosts disagrees with
-    /// this node's time.
+    /// Follows any jump of the system clock that the loggers have confirmed. A leader steps down if a
+    /// majority of the loggers' hosts disagrees with this node's time.
     pub(super) fn check_clock(&mut self) {
         self.clock_step = self.ports.control.adopted_step();
         let SequencerState::Leader(leader) = &mut self.state else { return };

@@ -13,8 +13,8 @@ impl<T: Transport> SequencerNode<T> {
         self.ports.subscription.schedule_read();
     }
 
-    /// Whether acknowledgements should wake the leader: its epoch is not open yet, or it has used more than
-    /// half of its limit on uncommitted frames.
+    /// Whether acknowledgements should wake the leader's thread. They should if its epoch has not started to
+    /// commit yet, or if it has used more than half of its limit on uncommitted frames.
     pub(super) fn needs_acks(&self) -> bool {
         let is_tight = self.following.uncommitted() > self.settings.max_uncommitted / 2;
         self.leads() && (is_tight || !self.following.commit_tracker().is_open())
@@ -54,8 +54,9 @@ impl<T: Transport> SequencerNode<T> {
                     .subtract_from(leader.sequencer.last_time().saturating_add(self.settings.tick_interval));
                 let asks = leader.sequencer.next_deadline();
                 let silence = leader.gateway_monitor.next_deadline().filter(|_| leader.is_open_stamped);
-                // Set no timer for a step that is blocked on the epoch opening or on the uncommitted limit.
-                // An acknowledgement will wake the thread.
+                // Set no timer for the next scheduled command while it cannot be sequenced, either because
+                // `EpochOpen` is still outstanding or because too many frames are uncommitted. An
+                // acknowledgement will wake the thread.
                 let has_capacity = self.following.uncommitted() < self.settings.max_uncommitted;
                 let step = (leader.is_open_stamped && has_capacity)
                     .then(|| self.clock_step.subtract_from(leader.sequencer.time_limit()));

@@ -14,9 +14,11 @@ use wire::{
 };
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-/// How many buffers a full sink adds at once. They fit in the CPU's cache until they are written.
+/// The maximum number of event buffers that the sink adds at once when it is full. The limit is small enough
+/// that the newly zeroed buffers are still in the CPU's cache when events are written to them.
 const MAX_ADDED_BUFFERS: usize = 512;
-/// A sink that must move reserves this multiple of its size, so that few events are ever copied.
+/// When the sink outgrows its allocation, it reserves this multiple of the size that it needs, so that
+/// reallocations, which copy all events, are rare.
 const RESERVE_FACTOR: usize = 4;
 
 /// A cache-line-aligned slot for one event. An event with long attachments spills into the following slots.
@@ -32,8 +34,9 @@ impl EventBuffer {
     }
 }
 
-/// The encoded events of one command, without their publisher and checksum. The sink assigns outbound
-/// numbers, which continue across commands. Per-session report numbers come from the caller's session table.
+/// The encoded events of one command, without their publisher and checksum. The sink assigns each event its
+/// sequence number in the event stream (its outbound number), and these continue across commands. Per-session
+/// report numbers come from the caller's session table.
 #[derive(Clone, Debug)]
 pub struct EventSink {
     /// Never shrinks: the first `used` buffers hold events, the rest is spare.
@@ -90,7 +93,7 @@ impl EventSink {
         self.timestamp = timestamp;
     }
 
-    /// Clears the events; the outbound number stays.
+    /// Clears the events, without resetting the sequence number of the next event.
     #[inline]
     pub(crate) fn clear(&mut self) {
         (self.used, self.count) = (0, 0);
@@ -114,7 +117,8 @@ impl EventSink {
         (self.used, self.last) = (to.used, to.last);
     }
 
-    /// Adds an event for `session` with its report number.
+    /// Adds an event addressed to `session`. `report` is the event's sequence number among that session's
+    /// events.
     #[inline]
     #[cfg(feature = "exchange")]
     pub fn emit<B: EventBody>(&mut self, session: SessionId, report: ReportSeq, body: &B) {
@@ -278,7 +282,7 @@ impl EventSink {
         self.count == 0
     }
 
-    /// The outbound number of the next event.
+    /// The sequence number that the next event will get in the event stream.
     #[inline]
     #[must_use]
     pub fn outbound(&self) -> Outbound {

@@ -152,7 +152,8 @@ pub struct Supervisor {
     /// Whether heartbeats are arriving from a majority of the loggers, and when that last changed.
     hearing: Option<(bool, Nanos)>,
     acknowledged: BTreeMap<NodeId, Acknowledged>,
-    /// If the cluster was just restored from a backup, the sequence number at which the restored logs end.
+    /// If this control log was created when the cluster was restored, the sequence number of the frame that
+    /// marks the restore. The restored logs end with that frame.
     restored_at: Option<Seq>,
     leader: Option<LeaderProgress>,
     /// The highest sequence number that a sequencer has reported as committed.
@@ -175,8 +176,8 @@ pub struct Supervisor {
     takeover: Option<HotEngine>,
     /// The highest epoch that a logger has promised or holds frames of.
     highest_promised: Epoch,
-    /// The highest incarnation number (restart count) that each gateway has used in the log, as reported by
-    /// the leading sequencer.
+    /// The highest incarnation number (which increases with each restart) that each gateway has used in the
+    /// log, as reported by the leading sequencer.
     used_incarnations: Option<BTreeMap<NodeId, Incarnation>>,
     /// When this supervisor first saw a leading sequencer report that its epoch had started to commit.
     open_since: Option<Nanos>,

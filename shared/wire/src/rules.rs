@@ -101,8 +101,9 @@ behaviours! {
     /// A bust or correction restores the last price and the reference price.
     busts_restore_prices since 6;
     /// Applies when a fill-or-kill or minimum-quantity order with self-trade prevention reaches a price level
-    /// at which its own participant has a resting order. Other participants' orders that are queued ahead of
-    /// that resting order count as available liquidity.
+    /// at which its own participant has a resting order. Other participants' orders at that level count as
+    /// available liquidity if they can trade, for example because they are queued ahead of that resting
+    /// order.
     counts_orders_before_an_own_one since 6;
     /// Reports addressed to a session before its first logon are delivered at that logon.
     delivers_before_first_logon since 6;

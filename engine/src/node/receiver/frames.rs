@@ -200,9 +200,10 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
     fn begin_generation(&mut self) {
         self.generation += 1;
         self.divergence.reset();
-        // Announce the generation before any of its frames enters the ring, or the matching thread would drop
-        // them as stale. The complete instructions follow at the end of this cycle. Until then the report is
-        // that of the old generation, so the matching thread must not start a snapshot.
+        // Tell the matching thread about the rebuild (the new generation) before any frame for it enters the
+        // ring, or that thread would drop those frames as stale. The complete instructions follow at the end
+        // of this cycle. Until then the shared `Report` still describes the state before the rebuild, so
+        // snapshots are disabled.
         self.shared.instruct(Instructions {
             generation: self.generation,
             token: self.failover.token(),

@@ -8,7 +8,8 @@ use bus::Transport;
 use cluster::{Message, NodeHeartbeat, Role};
 use wire::{Incarnation, Nanos};
 
-/// A summary of false takeovers is logged once none has occurred for this long.
+/// A summary of false takeovers (in which the replaced engine was still alive) is logged once none has
+/// occurred for this long.
 const QUIET_TIME: Nanos = Nanos(10 * Nanos::SECOND.0);
 /// If false takeovers keep occurring, a summary is logged this long after the first unreported one.
 const MAX_SUMMARY_TIME: Nanos = Nanos(60 * Nanos::SECOND.0);
@@ -62,8 +63,8 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             self.report_false_takeovers(now, summary);
         }
         let (applied, known) = (self.applied(), self.gate.known_committed());
-        // A stuck engine is waiting for a newer snapshot. Report it as not ready, so that another engine is
-        // chosen to write one.
+        // If no logger has the next frame, this engine can continue only from a newer snapshot. Report it as
+        // not ready, so that the supervisors choose another engine to write one.
         let is_stuck = self.catch_up.is_stuck(&self.progress());
         self.failover.set_blocked(is_stuck || self.quarantine.is_blocked(known));
         self.quarantine.log_stop_reason(now);

@@ -84,9 +84,9 @@ impl Backpressure {
         self.uncommitted.update(heartbeat.last.seq.0.saturating_sub(heartbeat.committed.seq.0));
     }
 
-    /// Records which engine is hot and which is its successor. Within a term, the supervisors' announcement
-    /// overrides the engine's own, because only they know the designated successor. Theirs is recognisable
-    /// because it names a snapshot writer.
+    /// Records which engine is hot and which is its successor. Both the supervisors and an engine that has
+    /// taken over announce this. Within a term the supervisors' announcement wins, because only they know the
+    /// designated successor. It can be recognised because only it names a snapshot writer.
     pub(crate) fn handle_hot(&mut self, hot: HotEngine) {
         let is_newer = self.hot.is_none_or(|known| {
             hot.rank() > known.rank() || hot.rank() == known.rank() && hot.snapshot_writer.is_some()

@@ -48,9 +48,10 @@ impl CommitGate {
             if cause.seq > stream.committed().seq {
                 return Release::Wait;
             }
-            // `holds` returns `None` for a command older than its window, and such an event is safe to
-            // deliver. An engine that publishes in this epoch has executed the epoch's first frame, and
-            // therefore the same history before it.
+            // Discard the event if the log has a different command at its sequence number. `holds` returns
+            // `None` if the command is too old to check, and such an event is safe to deliver: an engine that
+            // publishes in this epoch has executed the epoch's first frame, so its earlier history matches
+            // the log.
             if stream.holds(cause) == Some(false) && !planted(Fault::JudgeEventByNumber) {
                 self.void_events += 1;
                 tracing::debug!(%cause, event = %{ event.header().outbound }, "an event is discarded: its command is not in the history");

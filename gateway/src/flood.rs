@@ -4,7 +4,8 @@
 //! overload. The gateway therefore limits its own number of unanswered requests. Only heavy senders are
 //! rejected, so that other clients are still served.
 
-/// A client that has sent fewer bytes than this since its last read is exempt from flood shedding.
+/// During a flood of client input, a client's orders are not rejected if the gateway read fewer than this
+/// many bytes from it at once.
 const MIN_BYTES: usize = 1 << 10;
 
 #[derive(Debug)]

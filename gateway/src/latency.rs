@@ -137,7 +137,7 @@ impl LatencyTracker {
         self.arrived[slot] = if is_order { header.timestamp } else { Nanos(0) };
     }
 
-    /// Records that one of this incarnation's commands has appeared in the sequenced log.
+    /// Records that the command which this gateway sent as `number` has appeared in the sequenced log.
     pub(crate) fn handle_sequenced(&mut self, number: u64, header: &FrameHeader) {
         let arrived = self.arrived[self.slot(number)];
         if arrived == Nanos(0) {
@@ -151,7 +151,7 @@ impl LatencyTracker {
         self.orders.push_back(SequencedOrder { seq: header.sequence, arrived, answered: false });
     }
 
-    /// Records the commit latency of one of this incarnation's commands.
+    /// Records the commit latency of the command that this gateway sent as `number`.
     pub(crate) fn handle_committed(&mut self, now: Nanos, number: u64) {
         self.record(LatencyStage::Committed, self.arrived[self.slot(number)], now);
     }
@@ -180,7 +180,8 @@ impl LatencyTracker {
         self.orders.clear();
     }
 
-    /// Resets the tracker for a new incarnation, whose command numbers restart at 1.
+    /// Resets the tracker when the gateway restarts as a new incarnation, because its command numbers then
+    /// start at 1 again.
     pub(crate) fn handle_restart(&mut self) {
         self.arrived.fill(Nanos(0));
         self.sequenced = 0;

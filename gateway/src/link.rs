@@ -101,7 +101,8 @@ pub(crate) struct GatewayLink<T: Transport> {
     hot: Option<HotEngine>,
     /// The epoch whose events are subscribed to.
     event_epoch: Epoch,
-    /// The incarnation of this process; `None` until the supervisors have issued one.
+    /// The incarnation number that distinguishes this process's commands from those of the gateway's earlier
+    /// processes; `None` until the supervisors have issued one.
     incarnation: Option<Incarnation>,
     last_heartbeat: Option<SentHeartbeat>,
     /// The latest epoch led by a sequencer that is missing from the configuration. Used to log that error
@@ -120,10 +121,11 @@ pub(crate) struct GatewayLink<T: Transport> {
     quorum: LoggerQuorum,
     /// Whether a majority of the loggers was silent at the last check.
     lacks_quorum: bool,
-    /// This incarnation's committed commands whose events have not been delivered yet, as (log sequence
-    /// number, command number).
+    /// The committed commands sent by this gateway process whose events have not been delivered yet, as (log
+    /// sequence number, command number).
     unanswered: VecDeque<(Seq, u64)>,
-    /// The number of this incarnation's last command that the delivered events have reached.
+    /// The highest command number of this gateway process that counts as answered: an event of that command,
+    /// or of a later one in the log, has been delivered.
     answered: u64,
     /// Whether the next event is blocked until its originating command commits.
     is_event_waiting: bool,
@@ -264,8 +266,8 @@ impl<T: Transport> GatewayLink<T> {
             );
             commands.set_destination(leader.commands);
             if self.incarnation.is_some() {
-                // Unmuting announces the last command number immediately, which prompts the new leader to
-                // request any commands that it lacks.
+                // Unmuting the command stream makes it announce its last command number immediately, which
+                // prompts the new leader to request any commands that it lacks.
                 commands.set_muted(false);
             }
             let progress = self.progress(leading);
@@ -349,8 +351,9 @@ impl<T: Transport> GatewayLink<T> {
         Ok(Restored { snapshot, is_restart })
     }
 
-    /// Resets the link as if the process had restarted. The changed token makes the supervisors issue a new
-    /// incarnation, and the cluster then closes the old incarnation's client sessions.
+    /// Resets the link as if the process had restarted. Changing the process token makes the supervisors
+    /// treat this gateway as a new process and issue it a new incarnation number. The cluster then closes the
+    /// client sessions that were opened under the old number.
     fn restart(&mut self) {
         self.settings.token = self.settings.token.wrapping_add(1);
         (self.incarnation, self.last_heartbeat, self.answered) = (None, None, 0);
@@ -402,9 +405,10 @@ impl<T: Transport> GatewayLink<T> {
                 if trouble.is_some() {
                     return 0;
                 }
-                // Capping the buffer cannot deadlock, because the sequencer limits uncommitted frames. Any
-                // excess consists of older frames from before the epoch's start, which the leader's heartbeat
-                // reports as committed.
+                // Take only as many frames as fit in the buffer of uncommitted frames. A full buffer always
+                // drains without further frames, because the sequencer allows fewer uncommitted frames than
+                // the buffer holds. Any excess consists of frames from before the epoch's start, which the
+                // leader's heartbeat reports as committed.
                 let (capacity, mut taken) = (settings.remembered.saturating_sub(following.uncommitted()), 0);
                 let readable = batch
                     .sequenced()
@@ -640,7 +644,8 @@ impl<T: Transport> GatewayLink<T> {
         self.lacks_quorum
     }
 
-    /// The number of this incarnation's last command that the delivered events have reached.
+    /// The highest command number of this gateway process that counts as answered: an event of that command,
+    /// or of a later one in the log, has been delivered.
     pub(crate) fn answered(&self) -> u64 {
         self.answered
     }
@@ -660,15 +665,15 @@ impl<T: Transport> GatewayLink<T> {
     }
 }
 
-/// Takes the next run of committed frames, and yields this gateway's commands in it with their log sequence
-/// numbers.
+/// Takes the next group of committed frames: either a single frame, or consecutive requests from one gateway.
+/// If they are this gateway's commands, yields each with its log sequence number.
 fn poll_committed(
     following: &mut CommittedStream<Option<CommandId>>,
 ) -> Option<impl Iterator<Item = (Seq, CommandId)> + use<>> {
     let before = following.committed().seq;
     let (last, own) = following.poll_committed()?;
-    // Only the last frame of a run carries a `CommandId`. The commands are consecutive, so count backwards to
-    // recover the others.
+    // For consecutive requests from one gateway, the stream stores only the last one's `CommandId`. Their
+    // sequence numbers and command numbers are both consecutive, so count backwards to recover the others.
     Some(own.into_iter().flat_map(move |own| {
         let earlier = move |back| (Seq(last.seq.0 - back), CommandId { number: own.number - back, ..own });
         (0..last.seq.0 - before.0).rev().map(earlier)

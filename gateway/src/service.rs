@@ -16,7 +16,8 @@ use wire::Nanos;
 /// benchmarks only.
 const UNSAFE_NO_COMMIT_GATE: &str = "LOCKSTEP_UNSAFE_NO_COMMIT_GATE";
 
-/// Opens a frontend. The flag is whether events wait for their commit.
+/// A function that opens the application's frontend (its client protocol). The `bool` says whether events are
+/// held back until their command commits.
 type OpenFrontend<F> = fn(&Started, bool) -> anyhow::Result<F>;
 
 /// Opens a gateway, after checking that no other process runs as the same node.

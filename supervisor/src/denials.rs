@@ -6,7 +6,8 @@ use node::TokenBucket;
 use node::metrics::Counter;
 use wire::Nanos;
 
-/// The sender needs no operator's key, so it must not be able to flood the node's log.
+/// The rate limit for log lines about denied instructions. Such instructions can be sent without an
+/// operator's key, so their sender must not be able to flood the node's log.
 const LINES_PER_SECOND: u32 = 20;
 
 #[derive(Debug)]
@@ -20,8 +21,9 @@ impl Denials {
         Self { count: Counter::default(), lines: TokenBucket::full(LINES_PER_SECOND) }
     }
 
-    /// Records a rejection by the verifier, unless it is routine. For example, every proposal starts as an
-    /// instruction that is rejected for lack of a second signature.
+    /// Counts and logs an instruction that failed verification, unless the reason is routine. A missing
+    /// second signature is routine, for example: an instruction that needs two operators is first rejected
+    /// for that reason, and then submitted as a proposal.
     pub(crate) fn record(&mut self, now: Nanos, signed: &SignedInstruction, refusal: &InstructionRefusal) {
         use InstructionRefusal::{Expired, NeedsSecondOperator, Unreadable};
         if matches!(refusal, NeedsSecondOperator(_) | Expired | Unreadable) {

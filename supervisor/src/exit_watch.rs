@@ -17,9 +17,10 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// The connect timeout, and also the interval between keepalive bytes. A keepalive exposes a half-open
 /// connection to a host that has rebooted.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// A listener that is closing silently drops about one connection attempt in a hundred. To notice that
-/// quickly, a reconnect times out after two round trips plus this margin, and the first keepalive byte is
-/// sent after this delay.
+/// While an exiting sequencer's listening socket closes, about one connection attempt in a hundred is
+/// silently dropped instead of refused, which would delay detecting the exit. To limit that delay, a
+/// reconnect times out after two round trips plus this margin. A new connection also sends its first
+/// keepalive byte after this time.
 const SHORT_WAIT: Duration = Duration::from_millis(5);
 
 type Wake = dyn Fn() + Send + Sync;
@@ -60,8 +61,9 @@ struct Watcher {
 
 impl Watcher {
     fn run(&self) {
-        // An exiting process may still accept a connection and then close it, so retry a few times at once. A
-        // longer run of short-lived connections means that another program owns the port.
+        // An exiting sequencer may still accept a connection and then close it, so reconnect immediately the
+        // first few times that a connection closes. If many connections in a row are short-lived, another
+        // program owns the port.
         let mut closed_in_a_row = 0;
         let (clock, mut timeout) = (Clock::start(), PROBE_INTERVAL);
         while self.wake.strong_count() > 0 {

@@ -31,8 +31,9 @@ impl InstructionVerifier {
         self.operators = operators;
     }
 
-    /// Call this with the nonce of each grant in the control log. Returns the cluster's instance id, which
-    /// the first grant determines.
+    /// Call this for each epoch granted in the control log, with the nonce that identifies the chosen
+    /// sequencer process. Returns the cluster's instance id, which is derived from the first such nonce and
+    /// distinguishes clusters that have the same name.
     pub(crate) fn handle_grant(&mut self, nonce: u64) -> u64 {
         *self.instance.get_or_insert(instance_id(self.cluster, nonce))
     }
@@ -65,17 +66,21 @@ impl InstructionVerifier {
         if let Some(second) = signed.signatures.iter().find(|other| key_of(other.by) != key_of(by)) {
             *command = command.approved(&Approval { id, by: second.by });
         } else if state.accepted(!id).is_some() {
-            // The instruction was proposed, since a proposal has the complement of its id. It then needs its
-            // approval even after `two` is lifted: other operators can download its file, and only the
-            // approval makes the engine check whether it was withdrawn.
+            // This instruction was earlier logged as a proposal for a second operator to approve (a
+            // proposal's id is the bitwise complement of the instruction's id). It still needs that approval
+            // even if `operators.two` has since been changed not to require one. Other operators can download
+            // the signed instruction and submit it, and the engine checks whether a proposal was withdrawn
+            // only when the command carries an approval.
             let needed = self.schema.requirement(command).map_err(|why| (id, why))?;
             return Err((id, InstructionRefusal::NeedsSecondOperator(needed.permission)));
         }
         Ok(instruction)
     }
 
-    /// Checks a proposal that awaits approval. It must be exactly the wrapper derived from the inner
-    /// instruction, and that instruction must be valid except for the missing second signature.
+    /// Checks a `Propose` command, which stores the instruction `proposed` in the log until a second operator
+    /// approves it. The command has no signature of its own, so it must be exactly what
+    /// `SignedInstruction::proposal` derives from `proposed`. That instruction must be valid except for the
+    /// missing second signature.
     fn check_proposal(
         &self,
         now: Nanos,
@@ -96,7 +101,8 @@ impl InstructionVerifier {
         signed: &SignedInstruction,
         instruction: &Instruction,
     ) -> Result<(), InstructionRefusal> {
-        // Also accept the plain cluster id, which older consoles use instead of the instance id.
+        // An instruction should name the instance id, which is unique to this cluster. Also accept the id
+        // derived from the cluster's name alone, which older consoles send.
         if instruction.cluster != self.cluster && Some(instruction.cluster) != self.instance {
             return Err(InstructionRefusal::OtherCluster);
         }

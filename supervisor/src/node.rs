@@ -17,8 +17,8 @@ use node::{Configuration, ControlGroup, Duty, NodeEntry, StatusPublisher, Stream
 use std::os::fd::RawFd;
 use wire::{Digest, Nanos, NodeId, Position, Seq};
 
-/// A Raft leader reports a problem once it has been cut off from a majority of the loggers for this long. By
-/// then it has already tried to transfer leadership.
+/// The supervisors' Raft leader reports a health problem once it has been cut off from a majority of the
+/// loggers for this long. By then it has already tried to transfer leadership.
 const DEAFNESS_REPORTED_AFTER: Nanos = Nanos(2 * Nanos::SECOND.0);
 
 /// Lists the configured nodes by role. The engine configured as hot is sorted first. That order only breaks

@@ -15,23 +15,28 @@ use wire::extra::AuditNote;
 use wire::operators::{Approval, ClusterRequest, OperatorAction};
 use wire::{Nanos, NodeId, OperatorName, ReasonText};
 
-/// The capacity of each queue. Beyond it the oldest entry is evicted, since rejected instructions, and notes
-/// under rules versions before 8, would otherwise stay forever.
+/// The capacity of the queue of verified instructions, and of the queue of audit notes waiting to be logged.
+/// A full queue evicts its oldest entry. Otherwise some entries would stay forever: instructions that were
+/// rejected, and notes that cannot be logged because the rules version is below 8.
 const CAPACITY: usize = 1_024;
-/// The most notes submitted at once, so that a backlog leaves capacity for operators' own instructions.
+/// The maximum number of audit notes submitted at once. Notes share a queue with operators' instructions, and
+/// a backlog of notes must not fill it.
 const MAX_SUBMITTED: usize = 4;
-/// How long one submission of a note is valid.
+/// An audit note is submitted like an operator's instruction, and each submission expires after this long.
 const VALIDITY: Nanos = Nanos(60 * Nanos::SECOND.0);
 
-/// Tracks instructions from their verification until their notes are in the control log. Does no I/O.
+/// Creates an `AuditNote` command for each instruction that the supervisors carry out themselves, such as a
+/// drain, and resubmits the note until it is in the control log. Does no I/O.
 #[derive(Debug, Default)]
 pub(crate) struct AuditNotes {
     names: BTreeMap<NodeId, ReasonText>,
-    /// The verified instructions, each with its second operator, whom the control log does not record.
+    /// The instructions whose signatures are valid, each with the second operator who approved it, if any.
+    /// The audit note needs that name, which the control log does not record.
     verified: VecDeque<(Instruction, Option<OperatorName>)>,
     unlogged: VecDeque<Instruction>,
-    /// Whether a sequencer has announced that the log accepts notes. Otherwise it would skip a note, which
-    /// would then never commit and keep occupying the queue of operators' commands.
+    /// Whether the leading sequencer has announced that the active rules version allows audit notes. No note
+    /// is submitted before then: the sequencer would skip it, so it would never commit and would keep
+    /// occupying the queue of operator commands.
     is_invited: bool,
     is_due: bool,
 }
@@ -44,7 +49,9 @@ impl AuditNotes {
             nodes.filter_map(|node| Some((node.id, ReasonText::new(node.name.as_bytes()).ok()?))).collect();
     }
 
-    /// Remembers an instruction whose signatures are valid, unless it is a command, which needs no note.
+    /// Remembers an instruction whose signatures are valid, so that an audit note can be created when it
+    /// takes effect. An instruction that carries a command needs no note, because the command itself is
+    /// logged.
     pub(crate) fn handle_verified(&mut self, instruction: &Instruction, signed: &SignedInstruction) {
         if matches!(instruction.request, OperatorRequest::Command(_)) {
             return;
@@ -55,14 +62,16 @@ impl AuditNotes {
         push(&mut self.verified, (instruction.clone(), approver));
     }
 
-    /// Handles [`cluster::Message::AcceptsAuditNotes`]. The sequencer repeats it, which paces the retries.
+    /// Handles [`cluster::Message::AcceptsAuditNotes`]. The sequencer sends it periodically, and each one
+    /// triggers another attempt to submit the pending notes.
     pub(crate) fn handle_invitation(&mut self) {
         (self.is_invited, self.is_due) = (true, true);
     }
 
     /// Queues a note if this record, which took effect at the cluster time `time`, carries out an instruction.
     pub(crate) fn handle_applied(&mut self, time: Nanos, record: &ControlRecord) {
-        // A recovery may lose the command that activated the rules.
+        // A recovery from data loss may drop the command that activated the rules version that allows audit
+        // notes, so wait for the sequencer to announce again that it accepts them.
         self.is_invited &= !matches!(record, ControlRecord::Recover { .. });
         let note = self.verified.iter().rev().find_map(|(instruction, approver)| {
             let (request, subject, salt) = self.effect(instruction, record)?;
@@ -80,8 +89,9 @@ impl AuditNotes {
         }
     }
 
-    /// If `record` carries out `instruction`, returns what was done, its subject, and a salt for the note's
-    /// id on which all supervisors agree.
+    /// If the control log's `record` is the one that carries out the operator's `instruction`, returns the
+    /// contents of the audit note: the operation, what it applies to, and a salt for the note's id. The salt
+    /// comes from the record, so all supervisors derive the same id.
     fn effect(
         &self,
         instruction: &Instruction,
@@ -115,8 +125,9 @@ impl AuditNotes {
         }
     }
 
-    /// The notes to submit at the cluster time `time`. Each is returned again after every invitation, until
-    /// `operators` has accepted it.
+    /// The audit notes to submit at the cluster time `time`. Each is returned again after every
+    /// `AcceptsAuditNotes` message from the sequencer, until `operators` shows that the control log has
+    /// accepted it.
     pub(crate) fn poll(&mut self, time: Nanos, operators: &OperatorState) -> Vec<Instruction> {
         if !self.is_invited || !std::mem::take(&mut self.is_due) {
             return Vec::new();

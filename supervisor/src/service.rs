@@ -197,8 +197,9 @@ impl Duty for SupervisorService {
         self.node.set_operators(self.operators.current());
         self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));
         self.node.set_restored_at(self.node.log().lineage().map(|lineage| lineage.restored.seq.next()));
-        // Read `is_leader` before the cycle. If it is true, the cycle is guaranteed to apply all records of
-        // earlier leaders, so the list of removed nodes below is complete.
+        // Read `is_leader` before calling `do_work`. If it is true at this point, `do_work` is guaranteed to
+        // apply all records of earlier leaders, so the list of removed nodes that is read afterwards is
+        // complete.
         let leads = self.node.log().is_leader();
         let work = self.node.do_work(now)?;
         let (log, core) = (self.node.log(), self.node.core());

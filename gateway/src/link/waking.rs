@@ -7,7 +7,8 @@ use bus::{Publication, Socket, Subscription, Transport};
 use std::os::fd::RawFd;
 use wire::{Nanos, SessionId, event};
 
-/// If more events than this wait for their commit, the gateway assumes that one of them is for its clients.
+/// The maximum number of buffered events that the gateway inspects to see whether any is for one of its
+/// clients. If more are waiting for their commands to commit, it assumes that one is.
 const MAX_INSPECTED_EVENTS: u64 = 32;
 
 impl<T: Transport> GatewayLink<T> {
@@ -33,8 +34,9 @@ impl<T: Transport> GatewayLink<T> {
     /// Sets whether a client or an unanswered command is waiting for events. If not, events are read only
     /// after each leader heartbeat, so that an idle gateway leaves the CPU to other nodes.
     ///
-    /// A publishing engine on this thread always delivers each event first. Unless a dispute is open, the
-    /// other engine's duplicates then need not wake the gateway either.
+    /// If an engine that publishes events runs on this same thread, its copy of each event always arrives
+    /// first. The duplicates from the other engine then need not wake the gateway either, unless the two
+    /// engines have diverged.
     pub(crate) fn set_events_awaited(&mut self, are_awaited: bool) {
         if are_awaited && !self.halt.is_disputed() {
             self.ports.events.prefer_own_thread();
@@ -43,9 +45,11 @@ impl<T: Transport> GatewayLink<T> {
         }
     }
 
-    /// Lets frames and acknowledgements wake the gateway only while an event that `is_awaited` waits for its
-    /// commit. Every gateway receives every event, so all of them would otherwise wake up for each order's
-    /// acknowledgements. The other events are released with a later event or leader heartbeat.
+    /// Lets frames and acknowledgements wake the gateway only while an event for one of its own clients is
+    /// waiting for its command to commit. `is_awaited` tells whether this gateway expects events for a
+    /// session. Every gateway receives every event, so without this filter all gateways would wake up for
+    /// each order's acknowledgements. Events for other sessions are released when a later event or leader
+    /// heartbeat wakes the gateway.
     pub(crate) fn await_commits(&mut self, is_awaited: impl Fn(SessionId) -> bool) {
         let events = &self.ports.events;
         let is_urgent =

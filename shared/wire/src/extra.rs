@@ -279,8 +279,8 @@ bodies! {
     0x7F AuditNote {
         /// What the operator requested.
         request: crate::operators::ClusterRequest,
-        /// What `request` applies to, as text: the node, the sequence number of the quarantined command, or
-        /// the last epoch before a recovery.
+        /// What `request` applies to, as text: the node's name, the sequence number of the quarantined
+        /// command, or the last epoch before a recovery.
         subject: crate::ReasonText,
         /// When the supervisors accepted the instruction. This can be well before the frame's timestamp,
         /// because the note cannot be logged while there is no leading sequencer.

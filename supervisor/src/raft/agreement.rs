@@ -1,8 +1,9 @@
 //! Compares this supervisor's applied records with those of the other voters.
 //!
-//! Raft cannot notice that two stores have different committed histories, as they do after a store was put back
-//! from a copy, or a supervisor has returned whose loss an operator had accepted. Such a cluster trades on, and
-//! fails only at a later change of leader.
+//! Raft cannot detect that two supervisors have different committed histories. That can happen if a
+//! supervisor's store is restored from an old copy, or if a supervisor returns after an operator chose to
+//! continue without its data. Without this comparison, the cluster would keep trading and fail only at a
+//! later change of leader.
 
 use super::client::{Client, Peers};
 use super::config::Timing;

@@ -42,7 +42,9 @@ pub(super) struct Peers {
     pub(super) key: Option<Key>,
     pub(super) node: u64,
     pub(super) lineage: OwnLineage,
-    /// Whether a request was rejected, in either direction, because a restore separates the two control logs.
+    /// Whether this supervisor has rejected a peer's request, or had one rejected, because their control logs
+    /// have different lineages. That means that one of them took part in a restore of the cluster and the
+    /// other did not.
     pub(super) has_met_other_lineage: AtomicBool,
     pause: Duration,
     /// The base timeout for a request, including the time to connect.
@@ -147,8 +149,8 @@ impl Client {
         }
     }
 
-    /// Asks for the peer's lineage and whether its log is empty. Returns `None` if it does not respond, as is
-    /// the case with older releases.
+    /// Asks for the peer's lineage (which restore of the cluster its log stems from) and whether its log is
+    /// empty. Returns `None` if it does not respond, as is the case with older releases.
     pub(super) async fn log(&mut self) -> Option<PeerLog> {
         match self.ask(&Request::Lineage(self.peers.lineage.get())).await? {
             Reply::Lineage(log) => Some(log),
@@ -156,16 +158,17 @@ impl Client {
         }
     }
 
-    /// Asks for the peer's vote and the end of its log. A peer of an older release reveals both in its response
-    /// to a vote request.
+    /// Asks for the peer's Raft vote and the end of its log. A peer of an older release does not know this
+    /// request, so it is sent a harmless vote request instead, whose response contains both.
     pub(super) async fn standing(&mut self) -> Option<Standing> {
         match timeout(self.peers.limit, self.exchange(&Request::Standing)).await.ok()? {
             Ok(Reply::Standing(standing)) => return Some(standing),
             Err(CallError::Io(_)) => {}
             _ => return None,
         }
-        // The failure has closed the connection. The next one declares this lineage, and a peer with another
-        // one would refuse the request.
+        // The peer probably runs an older release, and has closed the connection. Fall back to a vote
+        // request. Its response does not include a lineage, but ours can be assumed: the new connection
+        // declares it, and a peer with a different lineage would refuse the request.
         let lineage = self.peers.lineage.get();
         match self.ask(&Request::Vote(Standing::probe())).await? {
             Reply::Vote(Ok(VoteResponse { vote, last_log_id: last, .. })) => {
@@ -230,8 +233,9 @@ impl Client {
                     exchange(Arc::clone(&self.peers), self.target, self.connection.take(), bytes.clone());
                 (bytes.clone(), tokio::spawn(exchange))
             });
-            // If the in-flight request is identical to this one, use its reply, which is equivalent to a
-            // delayed one. Otherwise wait for it only to get the connection back.
+            // A request from an earlier, timed-out call may still be in flight. If it is identical to this
+            // one, use its reply, which Raft cannot tell from a delayed reply. Otherwise wait for it only to
+            // get the connection back, and then send this request.
             let is_own = *sent == bytes;
             let exchanged = task.await.unwrap_or_else(|error| Err(io::Error::other(error).into()));
             self.pending = None;

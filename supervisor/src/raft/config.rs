@@ -83,7 +83,8 @@ impl RaftLogConfig {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         let config = openraft::Config {
             cluster_name: format!("{:016x}", self.cluster),
-            // `control_candidacy` enables elections once this supervisor may stand.
+            // Elections start disabled. The `control_candidacy` task enables them once this supervisor may
+            // become a candidate.
             enable_elect: false,
             heartbeat_interval: millis(heartbeat),
             election_timeout_min: millis(election_min),

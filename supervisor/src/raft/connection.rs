@@ -38,7 +38,8 @@ const _: () = assert!(MAX_ENTRIES as usize * (MAX_CONTROL_LEN + 64) + 4_096 < MA
 const _: () = assert!(CHUNK_LEN * 2 < MAX_FRAME_LEN);
 const _: () = assert!(CHUNK_LEN < MAX_SNAPSHOT_LEN);
 
-/// The first frame on a connection. Its only possible response is [`Reply::Refused`].
+/// The first message on a connection, which identifies the sender. The receiver responds only if it rejects
+/// the connection, with [`Reply::Refused`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Hello {
     pub(super) protocol: u16,
@@ -72,13 +73,15 @@ pub(super) enum Request {
     /// Asks whether the receiver has no log yet. Older releases do not know this request and close the
     /// connection.
     IsEmpty,
-    /// Declares the sender's lineage for the rest of this connection. A sender that omits this is treated as
-    /// having no lineage.
+    /// Declares the sender's lineage (which restore of the cluster its control log stems from) for the rest
+    /// of this connection. A sender that omits this is treated as having no lineage.
     Lineage(Option<Lineage>),
     /// Sent by a leader that is cut off from a majority of the loggers. The receiver starts an election if it
     /// can reach a majority itself.
     TakeLead,
-    /// Sent by a supervisor with a new store. Releases up to 0.3 close the connection at this request.
+    /// Asks for the receiver's Raft vote and the end of its log. A supervisor with a newly created store
+    /// sends this, to learn what it may have lost before it votes. Releases up to 0.3 do not know this
+    /// request, and close the connection.
     Standing,
     /// Asks the peer for a hash of its first N applied records, to detect logs that have diverged. Releases up
     /// to 0.3 do not know this request, and close the connection.

@@ -21,7 +21,8 @@ use wire::NodeId;
 pub(super) struct LeadershipView {
     clock: Clock,
     pub(super) stage: watch::Sender<Stage>,
-    /// The silent voters that keep this supervisor from joining.
+    /// If this supervisor has a newly created store, the voters that have not responded and from which it
+    /// must hear before it may vote.
     awaited: Mutex<BTreeSet<u64>>,
     agreement: Mutex<Agreement>,
     term: AtomicU64,
@@ -29,7 +30,8 @@ pub(super) struct LeadershipView {
     leader: AtomicU64,
     /// When this supervisor's leader lease expires, in nanoseconds on `clock`; 0 if it is not the leader.
     lease_until: AtomicU64,
-    /// `is_leader` stays false until the records up to this index are delivered.
+    /// `is_leader` stays false until the duty cycle has been handed all records up to this index, which
+    /// include everything that earlier leaders committed.
     barrier: AtomicU64,
     /// The duty cycle's queue has received all records up to this index.
     delivered: AtomicU64,
@@ -130,7 +132,8 @@ impl LeadershipView {
         self.delivered.store(index, Ordering::Release);
     }
 
-    /// Records contact with a leader, which restarts the delay for a deferred candidacy.
+    /// Records that an AppendEntries request has arrived from a leader. A supervisor that lets the others
+    /// stand for election first measures its extra delay from this time.
     pub(super) fn handle_append(&self) {
         self.appended_at.store(self.clock.now().0, Ordering::Release);
         self.has_met_leader.store(true, Ordering::Release);
@@ -176,8 +179,9 @@ pub(super) async fn control_candidacy(raft: Raft, view: Arc<LeadershipView>, tim
     loop {
         let silence = view.clock.now().0.saturating_sub(view.appended_at.load(Ordering::Acquire));
         let turns = match view.hearing() {
-            // A supervisor that is cut off from the loggers stands last. This applies only once there has
-            // been a leader, because at startup the loggers may simply not be running yet.
+            // A supervisor that is cut off from the loggers waits twice as long before it stands for
+            // election, so that it is the last to do so. This applies only once there has been a leader,
+            // because at startup the loggers may simply not be running yet.
             Hearing::Minority if view.has_met_leader() => 2,
             _ => u32::from(view.defers_candidacy.load(Ordering::Acquire)),
         };
@@ -199,9 +203,9 @@ pub(super) async fn hand_over_while_deaf(peers: Arc<Peers>, view: Arc<Leadership
         for other in others.into_iter().filter(|other| u64::from(other.0) != peers.node) {
             if Client::new(Arc::clone(&peers), other.0.into()).offer_lead().await {
                 tracing::warn!(supervisor = %other, "this supervisor hears no majority of the loggers, so another one takes the lead");
-                // Restart this supervisor's deferral, as if it were a follower. Each process draws its
-                // election timeout only once, so if this one won leadership back once, it would do so every
-                // time.
+                // Restart the delay before this supervisor may stand for election, so that it does not win
+                // leadership straight back. A process picks its random election timeout only once, so if it
+                // won that race once, it would win it every time.
                 view.handle_append();
                 tokio::time::sleep(timing.election_max).await;
                 break;
@@ -213,7 +217,8 @@ pub(super) async fn hand_over_while_deaf(peers: Arc<Peers>, view: Arc<Leadership
 /// Copies openraft's metrics to the view and wakes the duty cycle after changes, until Raft ends.
 pub(super) async fn update_view(raft: Raft, view: Arc<LeadershipView>, lease: Duration, wake: Wake) {
     let mut metrics = raft.metrics();
-    // The term for which the barrier is set.
+    // The term in which `view.barrier` was last set. That is the index up to which a new leader must have
+    // delivered records before it may propose.
     let mut barrier_of = 0;
     loop {
         let before = (view.leader(), view.term(), view.is_leader());

@@ -12,7 +12,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The lineage of this supervisor. It changes only while its log is empty.
+/// This supervisor's lineage, which identifies the restore that its control log stems from, or `None` if the
+/// cluster was never restored. It changes only while the log is empty.
 #[derive(Debug)]
 pub(super) struct OwnLineage {
     directory: PathBuf,
@@ -54,16 +55,17 @@ pub(super) struct PeerLog {
     pub(super) is_empty: bool,
 }
 
-/// Chooses the lineage for a supervisor with an empty log. Also returns whether a majority of all `count`
-/// supervisors will have it once this one adopts it. `peers` holds the responses received.
+/// Chooses the lineage (the id of a restored cluster's control log) that a supervisor with an empty log
+/// should adopt. Also returns whether a majority of all `count` supervisors will then have that lineage.
+/// `peers` holds the responses received.
 pub(super) fn choose(own: Option<Lineage>, peers: &[PeerLog], count: usize) -> Option<(Lineage, bool)> {
     let fits = |lineage: &Lineage| own.is_none_or(|own| own.restored == lineage.restored);
     let among_peers = |lineage: &Lineage| peers.iter().filter(|peer| peer.lineage == Some(*lineage)).count();
     let has_majority =
         |lineage: &Lineage| among_peers(lineage) + usize::from(own == Some(*lineage)) > count / 2;
     let all = peers.iter().filter_map(|peer| peer.lineage).chain(own);
-    // Adopt the lineage of a non-empty log only if a majority has it. A lone one may belong to a host that
-    // missed this restore.
+    // Adopt the lineage of a peer whose log is not empty only if a majority has that lineage. Otherwise the
+    // peer may be a host that missed this restore and still has the log from an earlier one.
     let unused = peers.iter().filter(|peer| peer.is_empty).filter_map(|peer| peer.lineage).chain(own);
     let agreed = all.filter(fits).find(has_majority);
     let chosen =

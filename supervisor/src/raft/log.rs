@@ -193,20 +193,22 @@ impl<R> RaftLog<R> {
         self.peers.lineage.get()
     }
 
-    /// Whether a restore appears to have fenced out this supervisor: it has seen no leader, but has seen a
-    /// peer with a different lineage.
+    /// Whether this supervisor appears to have missed a restore of the cluster, so that the others reject it.
+    /// That is assumed if it has had no contact with a leader, but has met a peer whose control log has a
+    /// different lineage (stems from a different restore).
     #[must_use]
     pub fn is_shut_out(&self) -> bool {
         !self.view.has_met_leader() && self.peers.has_met_other_lineage.load(Ordering::Relaxed)
     }
 
-    /// The silent supervisors that this one, which has a new store, must hear from before it can vote.
+    /// If this supervisor has a newly created store, returns the peers that have not responded and from which
+    /// it must hear before it may vote.
     #[must_use]
     pub fn awaited_peers(&self) -> Vec<NodeId> {
         self.view.awaited().iter().filter_map(|id| u16::try_from(*id).ok()).map(NodeId).collect()
     }
 
-    /// The voters that have applied other records than this supervisor.
+    /// The voters whose applied records differ from this supervisor's.
     #[must_use]
     pub fn differing_peers(&self) -> Vec<NodeId> {
         self.view.agreement().differing.iter().copied().collect()
@@ -281,8 +283,8 @@ impl cluster::ControlLog for RaftLog<cluster::ControlRecord> {
     }
 
     fn poll_applied(&mut self) -> Option<cluster::ControlRecord> {
-        // Hold back all records until there has been contact with a leader. They may predate a restore, and
-        // the supervisor would announce them as current decisions.
+        // Return no records until this supervisor has had contact with a Raft leader. If it missed a restore
+        // of the cluster, its stored records are obsolete, and it would announce them as current decisions.
         self.view.has_met_leader().then(|| Self::poll_applied(self))?.map(|(_, record)| record)
     }
 

@@ -23,7 +23,8 @@ pub(super) async fn is_empty(raft: &Raft) -> bool {
 /// Bootstraps a new log once all configured supervisors report that they have none.
 ///
 /// A majority is not enough: supervisors newly added to a running cluster could form one, and would start a
-/// second log. After a restore a majority does suffice, because the lineage fences out every other log.
+/// second log. After a restore a majority does suffice, because the new log then has a unique id (its
+/// lineage), and supervisors reject peers whose log has another.
 pub(super) async fn found(raft: Raft, peers: Arc<Peers>, view: Arc<LeadershipView>, timing: Timing) {
     let others = peers.ids().filter(|id| *id != peers.node);
     let mut others: Vec<_> = others.map(|id| Client::new(Arc::clone(&peers), id)).collect();

@@ -1,4 +1,5 @@
-//! Keeps a supervisor with a new store from voting until it has made up for what it may have forgotten.
+//! Keeps a supervisor with a newly created store from voting until it has recovered any Raft state that it
+//! may have lost.
 //!
 //! Raft relies on each voter to remember its votes and the entries that it acknowledged. A supervisor whose
 //! disk was replaced remembers neither, and could help a stale peer to overwrite committed decisions. So a new
@@ -26,15 +27,20 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// This file distinguishes a directory that has lost its store from one that a restore has just prepared. Both
-/// have a lineage and no store, but only in the second has the supervisor never voted in that lineage.
+/// The name of a marker file which records that this supervisor has taken part in Raft with this directory. A
+/// directory that has lost its Raft store otherwise looks like one that a restore has just prepared: both
+/// contain a restore id (lineage) and no store. Only in the restored one is it certain that the supervisor
+/// has not lost any votes.
 const USED_FILE: &str = "used";
 
-/// How far this supervisor takes part in Raft.
+/// How fully this supervisor takes part in Raft. One with a newly created store may have lost votes and
+/// entries, so it first queries its peers, then catches up, and only then joins without restrictions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
     Surveying,
-    /// A log that ends at `floor` or later has every entry that was committed before the survey.
+    /// The supervisor accepts entries, but votes only for a candidate whose log ends at `floor` or later.
+    /// `floor` is the end of the best log that its peers reported, so such a log has every entry that was
+    /// committed before they were queried.
     CatchingUp {
         floor: Option<LogId>,
     },
@@ -61,7 +67,8 @@ impl Stage {
     }
 }
 
-/// A supervisor's answer to a survey.
+/// A supervisor's Raft state, as it reports it to a peer that has a newly created store and is finding out
+/// what it may have lost.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Standing {
     pub(super) lineage: Option<Lineage>,
@@ -73,12 +80,13 @@ pub(super) struct Standing {
 }
 
 impl Standing {
-    /// A vote request in term 0. It changes nothing, but its response has the vote and the end of the log.
+    /// A vote request in term 0, used only as a query. It changes nothing at the receiver, but the response
+    /// contains the receiver's current vote and the end of its log.
     pub(super) fn probe() -> VoteRequest<u64> {
         VoteRequest::new(Vote::default(), None)
     }
 
-    /// This supervisor's standing, or `None` if Raft has stopped.
+    /// Reads this supervisor's own vote, log end and voters. Returns `None` if Raft has stopped.
     pub(super) async fn own(raft: &Raft, peers: &Peers, view: &LeadershipView) -> Option<Self> {
         let (has_joined, lineage) = (view.has_joined(), peers.lineage.get());
         let response = raft.vote(Self::probe()).await.ok()?;
@@ -95,7 +103,7 @@ impl Standing {
     }
 }
 
-/// The answers of one round, including this supervisor's own.
+/// The Raft state that each supervisor, including this one, reported in one round of queries.
 struct Survey {
     configured: BTreeSet<u64>,
     responses: BTreeMap<u64, Standing>,
@@ -124,8 +132,11 @@ impl Survey {
         self.voters().iter().flatten().copied().filter(|id| !self.responses.contains_key(id)).collect()
     }
 
-    /// Whether the silent voters can know nothing that matters. The latest leader or candidate must have
-    /// answered, because it may still count an acknowledgement that this supervisor has forgotten.
+    /// Whether enough voters have responded to reveal every vote and committed entry that this supervisor may
+    /// have lost. That is so if all have responded. Otherwise, every possible majority must include a voter
+    /// that has responded and has fully joined. The latest leader or candidate must also have responded,
+    /// because it may still be counting an acknowledgement that this supervisor sent before it lost its
+    /// store.
     fn is_conclusive(&self) -> bool {
         let may_have_forgotten =
             |id: &&u64| self.responses.get(id).is_none_or(|standing| !standing.has_joined);
@@ -147,7 +158,8 @@ fn rank(vote: Vote) -> (u64, u64) {
     (vote.leader_id.term, vote.leader_id.node_id)
 }
 
-/// Removes any earlier waiver when the supervisor starts. Returns true if the directory comes straight from a
+/// Called at startup. Removes any earlier waiver, which is an operator's permission for this supervisor to
+/// vote without having heard from enough of its peers. Returns true if the directory comes straight from a
 /// restore, which means that this supervisor has never voted in the restored cluster.
 pub(super) fn prepare(directory: &Path, stage: &Stage, lineage: Option<Lineage>) -> io::Result<bool> {
     Waiver::remove(directory)?;
@@ -165,14 +177,16 @@ fn mark_used(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The task that takes a new store through the stages.
+/// The task that lets a supervisor with a newly created store join Raft safely: it queries the peers, waits
+/// until the log has caught up, and then lifts the restrictions on voting.
 pub(super) struct Rejoin {
     pub(super) raft: Raft,
     pub(super) peers: Arc<Peers>,
     pub(super) view: Arc<LeadershipView>,
     pub(super) disk: Disk,
     pub(super) directory: PathBuf,
-    /// A restore has prepared the directory, so there is nothing that this supervisor could have forgotten.
+    /// Whether a restore has just prepared the directory. If so, this supervisor has never voted in the
+    /// restored cluster, and cannot have lost any Raft state.
     pub(super) is_restored: bool,
 }
 
@@ -205,12 +219,15 @@ impl Rejoin {
         let waiver = Waiver::read(&self.directory);
         let is_sufficient =
             survey.is_conclusive() || (self.is_restored || waiver.is_some()) && survey.has_majority();
-        // While a new cluster starts, there is no log yet, and silent peers are no cause for alarm.
+        // Report unresponsive peers as blocking this supervisor only if some supervisor has a log. If none
+        // has, a new cluster is starting, and it is normal that not all peers are up yet.
         let is_blocked = !is_sufficient && survey.floor().is_some();
         *self.view.awaited() = if is_blocked { survey.silent_voters() } else { BTreeSet::new() };
         let stage = *self.view.stage.borrow();
         let floor = match stage {
-            // Each survey gives a valid floor. A later one is lower if the best log has been lost meanwhile.
+            // `floor` is the log position that this supervisor must reach before it joins. Every sufficient
+            // round of responses yields a safe value, so use the lowest. A later round yields a lower one if
+            // the best log has been lost in the meantime.
             Stage::CatchingUp { floor } if is_sufficient => floor.min(survey.floor()),
             Stage::CatchingUp { floor } => floor,
             _ if is_sufficient && self.adopt_highest_vote(survey).await => {
@@ -237,13 +254,16 @@ impl Rejoin {
         Ok(())
     }
 
-    /// Raises this supervisor's vote to the highest one that it may have cast, and returns whether that
-    /// succeeded. The candidate is not told, so this elects nobody.
+    /// Sets this supervisor's Raft vote to the highest one that any peer reported, since it may have cast
+    /// that vote before it lost its store. Returns whether that succeeded. The vote is recorded only locally
+    /// and not sent to the candidate, so it cannot elect anyone.
     async fn adopt_highest_vote(&self, survey: &Survey) -> bool {
         let vote = match survey.highest_vote() {
-            // Without any log there is no leader to reject, and Raft cannot found a log after it has voted.
+            // No supervisor has a log yet, so there is no deposed leader to guard against. Do not vote,
+            // because openraft cannot initialise a new log on a node that has voted.
             _ if survey.floor().is_none() => return true,
-            // This supervisor must not continue a term that it led before it lost its store. No node has id 0.
+            // The highest vote is for this supervisor itself, which must not resume a term that it led before
+            // it lost its store. Move to the next term instead, with a vote for id 0, which no node has.
             (term, candidate) if candidate == self.peers.node => Vote::new(term + 1, 0),
             (term, candidate) => Vote::new(term, candidate),
         };

@@ -94,7 +94,9 @@ impl Server {
                     .await?;
             }
             if !is_inquiry {
-                // Waiting spares a new cluster an election timeout if a candidate is just ahead of the survey.
+                // A supervisor with a newly created store may not answer Raft requests until it has queried
+                // its peers. Wait briefly for that instead of failing the request. When a new cluster starts,
+                // this saves an election timeout if a vote request arrives slightly too early.
                 let mut stage = self.view.stage.subscribe();
                 timeout(self.peers.limit, stage.wait_for(Stage::accepts_entries))
                     .await?
@@ -106,8 +108,9 @@ impl Server {
         }
     }
 
-    /// Whether this supervisor's lineage matches the peer's. A supervisor with neither a lineage nor a log
-    /// adopts the peer's lineage first.
+    /// Whether this supervisor's control log and the peer's have the same lineage, that is, stem from the
+    /// same restore of the cluster or from none. A supervisor with neither a lineage nor a log adopts the
+    /// peer's lineage first.
     async fn shares(&self, theirs: Option<Lineage>) -> bool {
         let own = &self.peers.lineage;
         if let Some(theirs) = theirs
@@ -135,8 +138,9 @@ impl Server {
                 self.view.handle_append();
                 Reply::Append(self.raft.append_entries(request).await)
             }
-            // A restored supervisor never reports an empty log here. That could let the peer bootstrap a log
-            // without a lineage.
+            // A supervisor that took part in a restore (and so has a lineage) never reports an empty log
+            // here. Otherwise the peer could conclude that the cluster is brand new, and bootstrap a log that
+            // is not tied to that restore.
             Request::IsEmpty => {
                 Reply::IsEmpty(self.peers.lineage.get().is_none() && is_empty(&self.raft).await)
             }

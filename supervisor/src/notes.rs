@@ -17,7 +17,8 @@ use wire::{Nanos, NodeId, OperatorName, ReasonText};
 
 /// The capacity of the queue of verified instructions, and of the queue of audit notes waiting to be logged.
 /// A full queue evicts its oldest entry. Otherwise some entries would stay forever: instructions that were
-/// rejected, and notes that cannot be logged because the rules version is below 8.
+/// rejected, and notes that cannot be logged because the active rules version does not support them (before
+/// version 8).
 const CAPACITY: usize = 1_024;
 /// The maximum number of audit notes submitted at once. Notes share a queue with operators' instructions, and
 /// a backlog of notes must not fill it.

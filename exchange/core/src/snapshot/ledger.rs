@@ -36,7 +36,7 @@ const DETAIL_SHIFT: u32 = u32::BITS;
 const DEFAULT_STATUS: (AccountStatus, Overdraft) = (AccountStatus::Open, Overdraft::Refused);
 
 impl Exchange {
-    pub(super) fn write_ledger(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(super) fn write_ledger(&self, to: &mut dyn Write) -> io::Result<()> {
         let accounts = &self.accounts.opened;
         write_section(
             to,
@@ -69,16 +69,16 @@ impl Exchange {
     }
 
     /// Writes the cross-cluster transfers in flight, in the same record format as holds.
-    pub(super) fn write_sent_money(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(super) fn write_sent_money(&self, to: &mut dyn Write) -> io::Result<()> {
         self.write_holds(HoldKind::Sent, to)
     }
 
-    pub(super) fn write_moved_accounts(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(super) fn write_moved_accounts(&self, to: &mut dyn Write) -> io::Result<()> {
         let moved = self.ledger.moved.iter();
         write_section(to, moved.map(|(account, via)| MovedAccountRecord { account: *account, via: *via }))
     }
 
-    pub(super) fn read_moved_accounts(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_moved_accounts(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "moved accounts", |MovedAccountRecord { account, via }| {
             self.accounts.opened.terms(account)?;
             self.accounts.terms(via)?;
@@ -87,7 +87,7 @@ impl Exchange {
         })
     }
 
-    fn write_holds(&self, kind: HoldKind, to: &mut impl Write) -> io::Result<()> {
+    fn write_holds(&self, kind: HoldKind, to: &mut dyn Write) -> io::Result<()> {
         let mut holds: Vec<&Hold> = self.ledger.holds.iter().filter(|hold| hold.kind == kind).collect();
         // One command can create several holds, for example by forwarding money for several accounts, so
         // break ties by participant and id.
@@ -115,7 +115,7 @@ impl Exchange {
     }
 
     /// Restores the ledger. Configured accounts and their balances must already have been restored.
-    pub(super) fn read_ledger(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_ledger(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "opened accounts", |OpenedAccountRecord { participant, name }| {
             self.accounts.participant(participant)?;
             if self.find_opened(&name).is_some() {
@@ -151,13 +151,13 @@ impl Exchange {
         self.read_holds(from, "holds", HoldKind::Transfer)
     }
 
-    pub(super) fn read_sent_money(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_sent_money(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         self.read_holds(from, "sent money", HoldKind::Sent)
     }
 
     fn read_holds(
         &mut self,
-        from: &mut impl Read,
+        from: &mut dyn Read,
         section: &'static str,
         kind: HoldKind,
     ) -> Result<(), SnapshotError> {

@@ -24,7 +24,7 @@ records! {
 }
 
 impl Exchange {
-    pub(super) fn write_ledger_settings(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(super) fn write_ledger_settings(&self, to: &mut dyn Write) -> io::Result<()> {
         let settings = &self.ledger.settings;
         to.write_all(settings.history.as_bytes())?;
         let bounds = settings.bounds.iter();
@@ -74,7 +74,7 @@ impl Exchange {
         })
     }
 
-    pub(super) fn read_ledger_settings(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_ledger_settings(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         self.ledger.settings.history = read_record(from, "history")?;
         read_section(from, "bounds", |BoundsRecord { account, currency, lowest, highest }| {
             self.accounts.opened.cash(account, currency)?;

@@ -44,7 +44,7 @@ records! {
 }
 
 impl Exchange {
-    pub(super) fn write_markets(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(super) fn write_markets(&self, to: &mut dyn Write) -> io::Result<()> {
         to.write_all(&(self.instruments.markets.len() as u64).to_le_bytes())?;
         for (&instrument, terms) in &self.instruments.markets {
             let mut attached = AttachmentBuffer::default();
@@ -82,7 +82,7 @@ impl Exchange {
         )
     }
 
-    pub(super) fn read_markets(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_markets(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         let section = "markets";
         for _ in 0..read_record::<u64>(from, section)? {
             let MarketRecord { instrument, length } = read_record(from, section)?;

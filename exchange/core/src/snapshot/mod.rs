@@ -2,6 +2,9 @@
 //! on the state alone. Two exchanges with the same state write the same bytes, whatever their memory layout
 //! and capacity.
 //!
+//! Readers and writers are passed as trait objects. As generic code, this large module would be compiled again
+//! in every crate that uses it, for each kind of stream.
+//!
 //! The crate `engine` writes snapshot files, which contain more than the state.
 
 mod read;
@@ -172,7 +175,7 @@ enum ClOrdIdStateRecord {
 
 /// Writes a section: the number of records, then the records.
 fn write_section<T: IntoBytes + Immutable>(
-    to: &mut impl Write,
+    to: &mut dyn Write,
     records: impl Iterator<Item = T> + Clone,
 ) -> io::Result<()> {
     let count = records.clone().count() as u64;
@@ -181,7 +184,7 @@ fn write_section<T: IntoBytes + Immutable>(
 }
 
 fn read_record<T: TryFromBytes + IntoBytes + KnownLayout + Immutable + Copy>(
-    from: &mut impl Read,
+    from: &mut dyn Read,
     section: &'static str,
 ) -> Result<T, SnapshotError> {
     let mut bytes = [0; 512];
@@ -192,7 +195,7 @@ fn read_record<T: TryFromBytes + IntoBytes + KnownLayout + Immutable + Copy>(
 
 /// Reads a section. `each` returns `None` if the record is invalid.
 fn read_section<T: TryFromBytes + IntoBytes + KnownLayout + Immutable + Copy>(
-    from: &mut impl Read,
+    from: &mut dyn Read,
     section: &'static str,
     mut each: impl FnMut(T) -> Option<()>,
 ) -> Result<(), SnapshotError> {

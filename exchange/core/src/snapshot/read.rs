@@ -28,7 +28,7 @@ use wire::{Nanos, OrderId, Qty, Seq};
 
 impl Exchange {
     /// See [`crate::StateMachine::restore`].
-    pub(crate) fn read_state(self, from: &mut impl Read) -> Result<Self, SnapshotError> {
+    pub(crate) fn read_state(self, from: &mut dyn Read) -> Result<Self, SnapshotError> {
         let head: Head = read_record(from, "head")?;
         if head.magic != MAGIC {
             return Err(SnapshotError::Foreign);
@@ -135,7 +135,7 @@ impl Exchange {
         Ok(exchange)
     }
 
-    fn restore_rules_2(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    fn restore_rules_2(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "day", |DayRecord { began }| {
             self.day_began = began;
             Some(())
@@ -149,7 +149,7 @@ impl Exchange {
         })
     }
 
-    fn read_evicted(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    fn read_evicted(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "forgotten names", |EvictedRecord { up_to, any }| {
             self.cl_ord_ids.evicted = Evicted { up_to, any: any == Flag::Yes };
             Some(())
@@ -179,7 +179,7 @@ impl Exchange {
         Ok(())
     }
 
-    fn restore_accounts(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    fn restore_accounts(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         let accounts = &mut self.accounts;
         read_section(from, "currencies", |CurrencyRecord { currency, decimals, code, moved, collected }| {
             *accounts.currencies.get_mut(usize::from(currency.0))? =
@@ -204,7 +204,7 @@ impl Exchange {
         })
     }
 
-    fn restore_permissions(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    fn restore_permissions(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         let accounts = &mut self.accounts;
         read_section(from, "verifications", |VerificationRecord { participant, verification }| {
             accounts.participant_mut(participant).ok()?.verification = verification;
@@ -215,7 +215,7 @@ impl Exchange {
         })
     }
 
-    fn restore_instruments(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    fn restore_instruments(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "instruments", |InstrumentRecord { terms, last, reference, shares }| {
             let orders = &mut self.orders;
             let open = || LADDER_DIRECTIONS.map(|direction| orders.open(direction))[0].0;
@@ -242,7 +242,7 @@ impl Exchange {
         })
     }
 
-    fn restore_sessions(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    fn restore_sessions(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "sessions", |record: SessionRecord| {
             let owner = Owner { gateway: record.gateway, incarnation: record.incarnation };
             self.sessions.restore(
@@ -260,7 +260,7 @@ impl Exchange {
 
     /// Restores the orders in the order written, which preserves their time priority. The ClOrdIDs are
     /// restored afterwards, because they refer to the orders.
-    fn restore_orders(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    fn restore_orders(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         let mut slots: HashMap<OrderId, Slot, FxBuildHasher> = HashMap::default();
         read_section(from, "orders", |record: OrderRecord| {
             let OrderRecord { view, limit, session, participant, holding, shown, .. } = record;
@@ -327,7 +327,7 @@ impl Exchange {
         }
     }
 
-    fn restore_trades(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    fn restore_trades(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "trades", |record: TradeRecord| {
             let TradeRecord { trade, instrument, price, qty, .. } = record;
             let (buyer, seller) = (record.buyer.into(), record.seller.into());

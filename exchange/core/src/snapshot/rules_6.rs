@@ -80,7 +80,7 @@ records! {
 }
 
 fn write_echoes(
-    to: &mut impl Write,
+    to: &mut dyn Write,
     echoes: &Echoes,
     users: impl Iterator<Item = (u64, Side, EchoId)> + Clone,
 ) -> io::Result<()> {
@@ -98,7 +98,7 @@ fn write_echoes(
 /// Reads a section of attachments. `each` assigns them to their order or trade, and returns `None` if that
 /// does not exist.
 fn read_echoes(
-    from: &mut impl Read,
+    from: &mut dyn Read,
     echoes: &mut Echoes,
     mut each: impl FnMut(u64, Side, EchoId) -> Option<()>,
 ) -> Result<(), SnapshotError> {
@@ -117,7 +117,7 @@ fn read_echoes(
 impl Exchange {
     /// Writes the API keys and session tokens. These sections precede the orders, because an API key can own
     /// orders.
-    pub(super) fn write_keys(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(super) fn write_keys(&self, to: &mut dyn Write) -> io::Result<()> {
         let keys = &self.sessions.keys;
         write_section(
             to,
@@ -127,7 +127,7 @@ impl Exchange {
         write_section(to, keys.logon_tokens().map(|(session, token)| TokenRecord { session, token }))
     }
 
-    pub(super) fn read_keys(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_keys(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "keys", |KeyRecord { participant, state }| {
             self.accounts.participant(participant)?;
             self.add_key(Key { participant, state }).ok().map(|_| ())
@@ -142,7 +142,7 @@ impl Exchange {
         })
     }
 
-    pub(super) fn write_rules_6(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(super) fn write_rules_6(&self, to: &mut dyn Write) -> io::Result<()> {
         write_section(
             to,
             self.instruments.iter().map(|found| {
@@ -201,7 +201,7 @@ impl Exchange {
         write_echoes(to, &self.echoes, parties)
     }
 
-    pub(super) fn read_rules_6(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_rules_6(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         let is_price = |price| (Price(0)..=MAX_PRICE).contains(&price);
         read_section(from, "prices", |record: PricesRecord| {
             let PricesRecord { controls, static_reference, call_ends: ends, extensions, .. } = record;

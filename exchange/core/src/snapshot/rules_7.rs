@@ -30,7 +30,7 @@ fn once<T>(before: Option<T>) -> Option<()> {
 }
 
 impl Exchange {
-    pub(super) fn write_rules_7(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(super) fn write_rules_7(&self, to: &mut dyn Write) -> io::Result<()> {
         write_section(
             to,
             self.proposals.iter().map(|(&id, &Proposal { until, by, kind, is_withdrawn })| ProposalRecord {
@@ -73,7 +73,7 @@ impl Exchange {
         write_section(to, protections.on_disconnect.iter().copied())
     }
 
-    pub(super) fn read_rules_7(&mut self, from: &mut impl Read) -> Result<(), SnapshotError> {
+    pub(super) fn read_rules_7(&mut self, from: &mut dyn Read) -> Result<(), SnapshotError> {
         read_section(from, "proposals", |ProposalRecord { id, until, by, kind, is_withdrawn }| {
             once(
                 self.proposals

@@ -61,7 +61,7 @@ impl Exchange {
         }
     }
 
-    fn write_delivery_states(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_delivery_states(&self, to: &mut dyn Write) -> io::Result<()> {
         let sessions = (0..).map(SessionId).zip(self.sessions.iter());
         write_section(
             to,
@@ -73,7 +73,7 @@ impl Exchange {
         )
     }
 
-    fn write_closed_orders(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_closed_orders(&self, to: &mut dyn Write) -> io::Result<()> {
         let cl_ord_ids = (0..).zip(self.cl_ord_ids.iter());
         write_section(
             to,
@@ -85,7 +85,7 @@ impl Exchange {
         )
     }
 
-    fn write_drop_copies(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_drop_copies(&self, to: &mut dyn Write) -> io::Result<()> {
         write_section(
             to,
             self.sessions.copies.iter().map(|(of, session)| {
@@ -95,7 +95,7 @@ impl Exchange {
         )
     }
 
-    fn write_disconnects(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_disconnects(&self, to: &mut dyn Write) -> io::Result<()> {
         let sessions = (0..).map(SessionId).zip(self.disconnects.iter());
         let changed = sessions.filter(|(_, state)| **state != CancelOnDisconnectState::default());
         write_section(
@@ -109,7 +109,7 @@ impl Exchange {
     }
 
     /// See [`crate::StateMachine::snapshot`].
-    pub(crate) fn write_state(&self, to: &mut impl Write) -> io::Result<()> {
+    pub(crate) fn write_state(&self, to: &mut dyn Write) -> io::Result<()> {
         let version = self.snapshot_version();
         let head = Head {
             magic: MAGIC,
@@ -170,7 +170,7 @@ impl Exchange {
         Ok(())
     }
 
-    fn write_moved_sessions(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_moved_sessions(&self, to: &mut dyn Write) -> io::Result<()> {
         let moved = self.sessions.moved.iter();
         write_section(
             to,
@@ -184,7 +184,7 @@ impl Exchange {
 
     /// Writes the ClOrdID eviction state: the watermark, when each stored ClOrdID was used, and the open
     /// orders of which an earlier ClOrdID has been evicted.
-    fn write_evicted(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_evicted(&self, to: &mut dyn Write) -> io::Result<()> {
         let Evicted { up_to, any } = self.cl_ord_ids.evicted;
         write_section(to, std::iter::once(EvictedRecord { up_to, any: any.into() }))?;
         write_section(to, self.cl_ord_ids.uses().map(|used_at| UseRecord { used_at }))?;
@@ -193,7 +193,7 @@ impl Exchange {
         write_section(to, lost.map(|order| LostIdRecord { order: order.id() }))
     }
 
-    fn write_accounts(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_accounts(&self, to: &mut dyn Write) -> io::Result<()> {
         let accounts = &self.accounts;
         write_section(
             to,
@@ -233,7 +233,7 @@ impl Exchange {
         )
     }
 
-    fn write_instruments(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_instruments(&self, to: &mut dyn Write) -> io::Result<()> {
         let accounts = &self.accounts;
         write_section(
             to,
@@ -264,7 +264,7 @@ impl Exchange {
         )
     }
 
-    fn write_sessions(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_sessions(&self, to: &mut dyn Write) -> io::Result<()> {
         let sessions = (0..).map(SessionId).zip(self.sessions.iter());
         write_section(
             to,
@@ -283,7 +283,7 @@ impl Exchange {
         )
     }
 
-    fn write_orders(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_orders(&self, to: &mut dyn Write) -> io::Result<()> {
         write_section(to, self.slots_in_queue_order().map(|slot| self.order_record(slot)))?;
         write_section(
             to,
@@ -304,7 +304,7 @@ impl Exchange {
         )
     }
 
-    fn write_trades(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_trades(&self, to: &mut dyn Write) -> io::Result<()> {
         write_section(
             to,
             self.trades.iter().map(|kept| TradeRecord {
@@ -319,7 +319,7 @@ impl Exchange {
         )
     }
 
-    fn write_rules_2(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_rules_2(&self, to: &mut dyn Write) -> io::Result<()> {
         write_section(to, std::iter::once(DayRecord { began: self.day_began }))?;
         let sessions = (0..).map(SessionId).zip(self.sessions.iter());
         let named =
@@ -346,7 +346,7 @@ impl Exchange {
 
     /// Writes the verifications and account-wide permissions that differ from the defaults, and all
     /// per-instrument permissions.
-    fn write_permissions(&self, to: &mut impl Write) -> io::Result<()> {
+    fn write_permissions(&self, to: &mut dyn Write) -> io::Result<()> {
         let accounts = &self.accounts;
         let participants = (0..).map(ParticipantId).zip(accounts.participants.iter());
         write_section(

@@ -195,6 +195,31 @@ fn a_waiting_request_of_a_client_that_leaves_still_counts() {
     }
 }
 
+#[test]
+fn the_rejection_of_a_waiting_cancel_names_its_message_type_after_the_client_has_left() {
+    let index = TestIndex::default();
+    let config =
+        HarnessConfig { used_ids: Some(index.clone()), in_flight_limit: 10, ..HarnessConfig::default() };
+    let mut harness = Harness::with(config);
+    harness.log_on([0, 1]);
+    index.answers().complete_to = Some(Seq(90));
+    index.answers().loading.insert(id("waits"));
+    harness.network.cut = true;
+    // Another client fills the window of commands in flight, so that the gateway must reject the cancel.
+    (0..9).for_each(|nth| harness.order(0, &format!("n{nth}"), 1, 1, "1.00"));
+    harness.send(0, "F", "11=last|41=n0|55=ABC|54=1");
+    harness.run_steps(5);
+    harness.send(1, "F", "11=waits|41=any|55=ABC|54=1");
+    harness.run_steps(3);
+    harness.disconnect(1);
+    harness.run_steps(5);
+    harness.network.cut = false;
+    harness.settle();
+    harness.connect(1, 0);
+    harness.settle();
+    harness.expect_later(1, "35=j|372=F|379=waits");
+}
+
 /// The engine remembers some ids only, and the index has the others.
 #[test]
 fn the_first_order_of_the_day_is_a_duplicate_until_the_day_ends() {

@@ -127,11 +127,11 @@ impl ClientSessions {
                     &exchange.accounts,
                     &mut core.attached,
                 );
-                Some((order.seq, request?))
+                Some((order.seq, order.msg_type, request?))
             });
-            if let Some((seq, request)) = fast_path {
+            if let Some((seq, msg_type, request)) = fast_path {
                 fix.last_request = seq;
-                b"D".as_slice().clone_into(&mut fix.last_type);
+                [msg_type].as_slice().clone_into(&mut fix.last_type);
                 self.handle_new_request(now, index, Ok(request), out);
                 continue;
             }

@@ -72,7 +72,7 @@ pub(crate) use sockets::{
 };
 pub use sockets::{fault, in_process, interfaces, readiness, shared_memory, socket, udp};
 
-pub use batch::{DEFAULT_MAX_DATAGRAM, Destination, MAX_BATCH_SEGMENTS, Transmit};
+pub use batch::{DEFAULT_MAX_DATAGRAM, Destination, MAX_BATCH_BYTES, MAX_BATCH_SEGMENTS, Transmit};
 pub use buffers::FrameRing;
 pub use bundle::Bundling;
 pub use fault::Faults;

@@ -21,7 +21,7 @@ pub(crate) const MIN_MAX_DATAGRAM: usize = HEADER_LEN + BLOCK_HEADER_LEN + MAX_F
 pub const MAX_BATCH_SEGMENTS: usize = 64;
 /// The maximum size of a batch. The kernel limits a batch to the maximum UDP payload, and this leaves space
 /// for each datagram's authentication trailer.
-pub(crate) const MAX_BATCH_BYTES: usize = 63_000;
+pub const MAX_BATCH_BYTES: usize = 63_000;
 
 const _: () = assert!(MAX_BATCH_BYTES <= MAX_UDP_PAYLOAD);
 const _: () = assert!(MIN_MAX_DATAGRAM <= DEFAULT_MAX_DATAGRAM && DEFAULT_MAX_DATAGRAM <= MAX_BATCH_BYTES);

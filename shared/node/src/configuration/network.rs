@@ -48,6 +48,13 @@ pub(super) fn network(
         let reason = "streams over Aeron are not sealed: leave out the key, or use transport = \"multicast\" or \"unicast\"";
         return Err(source.error_in("network", "key", reason));
     }
+    // Leave space for the authentication trailer, which counts towards the configured size.
+    let max_datagram = bytes(max_datagram) - key.map_or(0, |_| seal::SEAL_LEN);
+    if carrier.longest_packet(max_datagram) > bus::MAX_BATCH_BYTES {
+        let reason =
+            format!("max_datagram is too large for the streams: use {}B or less", bus::MAX_BATCH_BYTES);
+        return Err(source.error_near("max_datagram", reason));
+    }
     Ok(Network {
         carrier,
         interface: raw.interface,
@@ -55,8 +62,7 @@ pub(super) fn network(
         loopback: raw.loopback,
         receive_buffer: bytes(raw.receive_buffer.0),
         send_buffer: bytes(raw.send_buffer.0),
-        // Leave space for the authentication trailer, which counts towards the configured size.
-        max_datagram: bytes(max_datagram) - key.map_or(0, |_| seal::SEAL_LEN),
+        max_datagram,
         shared_memory: raw.shared_memory,
         key,
     })

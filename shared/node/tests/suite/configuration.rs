@@ -525,6 +525,12 @@ fn datagrams_fit_ethernet_by_default_and_are_longer_on_the_loopback_interface() 
 }
 
 #[test]
+fn a_datagram_size_with_which_no_stream_would_open_is_rejected() {
+    assert_eq!(with("[network]\nmax_datagram = \"63000B\"").unwrap().network.max_datagram, 63_000);
+    assert!(with("[network]\nmax_datagram = \"63001B\"").unwrap_err().contains("use 63000B or less"));
+}
+
+#[test]
 fn a_publisher_needs_multicast_groups_that_carry_no_other_stream() {
     let publisher = |name: &str, id: u16, more: &str| {
         format!(

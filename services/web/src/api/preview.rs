@@ -228,7 +228,7 @@ fn warnings(instrument: &Instrument, terms: &Terms, fills: &Fills) -> Vec<String
     }
     if let Some(worst) = fills.worst.filter(|worst| is_far(*worst)) {
         warnings.push(format!(
-            "it would be filled down to {}, far from the last price, {}",
+            "its worst fill would be at {}, far from the last price, {}",
             text(worst),
             text(last)
         ));

@@ -293,7 +293,7 @@ impl<S: Subscription, L: Log> EventJournal<S, L> {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn append<L: Log>(
     journal: &mut L,
     event: Result<Event<'_>, FrameError>,

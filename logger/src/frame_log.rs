@@ -396,7 +396,7 @@ fn sample_positions(log: &impl Log, next: Seq, upto: Position) -> Vec<Position> 
 
 /// Appends the leader's next frame, first truncating any conflicting suffix. A frame that the log already has
 /// is skipped.
-#[inline]
+#[inline(always)]
 fn append_frame<L: Log>(
     acceptor: &mut Acceptor,
     log: &mut L,

@@ -4,7 +4,7 @@
 use super::poison::{PoisonCommand, PoisonStore};
 use super::ring::Disposition;
 use cluster::{Quarantine, StoppedEngine};
-use wire::{Command, Frame, Nanos, Position, Seq};
+use wire::{Command, CommandKind, Frame, Nanos, Position, Seq};
 
 /// How often to log why the engine has stopped.
 const LOG_INTERVAL: Nanos = Nanos(3 * Nanos::SECOND.0);
@@ -82,6 +82,10 @@ impl QuarantineFilter {
             // The engine has moved past the position of the command that once made it panic, so that command
             // was either skipped or is not in this log. Stop watching for it.
             self.poison = None;
+        }
+        // Check the kind first, so that other commands are decoded only once, by the matching thread.
+        if frame.header().kind != CommandKind::Quarantine as u8 {
+            return false;
         }
         match frame.command() {
             Ok(Command::Quarantine(body)) => {

@@ -141,7 +141,11 @@ impl<'a> Fields<'a> {
     pub fn bytes(&mut self, tag: u32, value: &[u8]) {
         if !value.is_empty() {
             self.tag(tag);
-            self.value(value);
+            // Many values are one constant character, for which the compiler reduces this to a single store.
+            match *value {
+                [byte] if byte != SOH => self.part(&[byte, SOH]),
+                _ => self.value(value),
+            }
         }
     }
 

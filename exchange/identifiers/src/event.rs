@@ -68,7 +68,7 @@ impl IdEvent {
 }
 
 impl Effect {
-    #[inline]
+    #[inline(always)]
     fn of(event: &Event<'_>) -> Result<Self, FrameError> {
         let is_open = |order: &OrderView| { order.leaves } != Qty(0);
         Ok(if let Some(Accepted { order }) = event.body() {

@@ -70,10 +70,13 @@ impl RecentIds {
         self.complete_to.store(command.0, Ordering::Release);
     }
 
-    /// Prefetches the hash's home slot.
+    /// Prefetches the hash's home slot and the slot after it, where most probes end. Those two slots often
+    /// reach into a second cache line.
     #[inline]
     pub(crate) fn prefetch(&self, hash: IdHash) {
-        memory::prefetch(&self.slots, self.place(hash));
+        let home = self.place(hash);
+        memory::prefetch(&self.slots, home);
+        memory::prefetch(&self.slots, home + 2);
     }
 
     /// Prefetches what [`RecentIds::insert`] will write: the home slot and, for a ledger id, its answer.
@@ -92,6 +95,7 @@ impl RecentIds {
 
     /// Returns the index and command of the slot that holds `hash`. If the hash is absent, returns the free
     /// slot where it belongs, with command 0.
+    #[inline]
     fn slot(&self, hash: IdHash) -> (usize, Seq) {
         let mask = self.slots.len() - 1;
         let mut at = self.place(hash);

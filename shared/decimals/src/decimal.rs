@@ -26,6 +26,7 @@ pub const MAX_DECIMALS: u8 = 18;
 ///
 /// # Panics
 /// If `decimals` exceeds [`MAX_DECIMALS`].
+#[inline]
 pub fn parse_scaled(text: &[u8], decimals: u8) -> Result<i64, DecimalError> {
     assert!(decimals <= MAX_DECIMALS, "a scale has at most {MAX_DECIMALS} decimals");
     let (negative, digits) = match text.split_first() {
@@ -73,6 +74,7 @@ pub fn is_decimal(text: &[u8]) -> bool {
     digits.iter().all(is_valid) && digits.len() > usize::from(has_point)
 }
 
+#[inline]
 fn push_digit(value: i64, digit: u8) -> Result<i64, DecimalError> {
     value.checked_mul(10).and_then(|v| v.checked_add(i64::from(digit))).ok_or(DecimalError::Overflow)
 }
@@ -87,7 +89,7 @@ pub fn write_scaled(out: &mut Vec<u8>, value: impl Into<i128>, decimals: u8) {
 }
 
 /// Appends `value` / 10^`decimals`.
-#[inline]
+#[inline(always)]
 fn write_unsigned(out: &mut Vec<u8>, value: u128, decimals: u8) {
     match u64::try_from(value) {
         Ok(value) if value < word::NUMBER_LIMIT && usize::from(decimals) < word::LEN => {
@@ -99,6 +101,7 @@ fn write_unsigned(out: &mut Vec<u8>, value: u128, decimals: u8) {
 
 /// The fast path of `write_unsigned`, for numbers of at most eight digits including the mandatory one before
 /// the decimal point.
+#[inline(always)]
 fn write_short(out: &mut Vec<u8>, value: u64, decimals: usize) {
     let (digits, zeros) = word::digits(value);
     let whole = word::LEN - decimals;

@@ -145,11 +145,17 @@ impl RecordIndex {
         for _ in from..nth {
             offset += padded_len(message_len(&segment[offset..]));
         }
+        // The next lookups will probably want the records that follow, which have left the CPU caches.
+        memory::prefetch(segment.as_chunks::<PREFETCH_LEN>().0, offset / PREFETCH_LEN + PREFETCH_DISTANCE);
         // A segment is at most 2 GiB, so index and offset each fit in 32 bits.
         self.found.store(nth << 32 | offset as u64, Ordering::Relaxed);
         Some(offset)
     }
 }
+
+/// A lookup prefetches a block of this many bytes, which lies `PREFETCH_DISTANCE` blocks after its record.
+const PREFETCH_LEN: usize = 256;
+const PREFETCH_DISTANCE: usize = 3;
 
 /// Length of the read buffer, in bytes.
 const READ_BUFFER_LEN: usize = 1 << 20;

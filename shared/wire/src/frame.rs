@@ -170,7 +170,7 @@ impl<'a> Frame<'a> {
     }
 
     /// The command, read in place.
-    #[inline]
+    #[inline(always)]
     pub fn command(&self) -> Result<Command<'a>, FrameError> {
         let (kind, body) = (self.header.kind, self.parts().0);
         #[cfg(feature = "exchange")]
@@ -293,6 +293,7 @@ pub fn stamp(bytes: &mut [u8], previous: Position, epoch: Epoch, now: Nanos) -> 
 
 /// Computes a frame's chain hash: XXH3-64 of everything except the `crc` and `chain` fields, seeded with the
 /// previous frame's chain hash.
+#[inline]
 fn chain_of(previous: Chain, bytes: &[u8]) -> Chain {
     let head = XxHash3_64::oneshot_with_seed(previous.0, &bytes[4..CHAIN_AT]);
     Chain(XxHash3_64::oneshot_with_seed(head, &bytes[FRAME_HEADER_LEN..]))

@@ -64,6 +64,7 @@ macro_rules! text {
             pub const MAX: usize = $len;
 
             /// Creates the field from `text`, which must be non-empty printable ASCII of at most `MAX` bytes.
+            #[inline]
             pub fn new(text: &[u8]) -> Result<Self, TextError> {
                 if text.is_empty() {
                     return Err(TextError::Empty);
@@ -81,6 +82,7 @@ macro_rules! text {
 
             /// The text without its padding.
             #[must_use]
+            #[inline]
             pub fn as_bytes(&self) -> &[u8] {
                 let end = self.0.iter().position(|b| *b == 0).unwrap_or($len);
                 &self.0[..end]

@@ -11,6 +11,7 @@ const SECONDS_PER_DAY: u64 = 86_400;
 pub const MILLIS_LEN: usize = 21;
 
 /// Appends `at` (since the Unix epoch) with milliseconds, rounded down.
+#[inline]
 pub fn write(out: &mut Vec<u8>, at: Nanos) {
     thread_local! {
         /// Caches the text of the most recently formatted second. Each report has two timestamps, nearly

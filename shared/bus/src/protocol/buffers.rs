@@ -295,9 +295,12 @@ impl FrameSlots {
         (self.long, self.long_bytes) = (Vec::new(), 0);
     }
 
+    #[inline]
     fn slot(&self, number: u64) -> usize {
-        // The remainder fits a usize.
-        (number.wrapping_sub(self.origin) % self.lens.len() as u64) as usize
+        let (distance, len) = (number.wrapping_sub(self.origin), self.lens.len() as u64);
+        // Configured ring lengths are powers of two, for which a mask replaces the much slower division. The
+        // result is below `len`, so it fits a usize.
+        (if len.is_power_of_two() { distance & (len - 1) } else { distance % len }) as usize
     }
 
     fn frames(&self) -> impl Iterator<Item = &[u8]> {

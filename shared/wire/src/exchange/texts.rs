@@ -31,6 +31,7 @@ macro_rules! id_text {
 
             /// Decodes the string as the client sent it, escaping any corrupt bytes.
             #[must_use]
+            #[inline]
             pub fn text(&self) -> LongText {
                 long_text::text_of(&self.0)
             }

@@ -19,7 +19,8 @@ const INTERVAL: Duration = Duration::from_millis(500);
 const RIVAL: &str = "ACKNOWLEDGED ORDERS MAY BE LOST: the other loggers commit in an epoch that this one cannot follow, so their disks have \
     gone back in time. Keep this logger's data directory, and see \"Acknowledged orders were lost\" in the runbook";
 
-/// What the writer thread reports to the [`LossWatch`].
+/// What the writer thread reports to the [`LossWatch`], which detects that the cluster has lost committed
+/// frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct WatchedState {
     /// The log's last committed position.

@@ -36,7 +36,7 @@ pub enum EntryKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = TransitEntry)]
 pub struct Entry {
-    /// How.
+    /// The kind of the entry.
     pub kind: EntryKind,
     /// The id of the credit.
     #[serde(with = "crate::id_text")]

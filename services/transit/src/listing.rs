@@ -32,11 +32,11 @@ pub struct Poll {
     pub partners: Vec<PartnerPoll>,
 }
 
-/// The part of it about one other cluster.
+/// The part of a coordinator's poll that concerns one other cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PartnerPoll {
-    /// Its name.
+    /// The other cluster's name.
     pub cluster: String,
     /// List the open transfers to it after this position; none without this field.
     pub after: Option<u64>,
@@ -61,7 +61,7 @@ pub struct Listing {
     pub other_clusters: Vec<String>,
 }
 
-/// The part of it about one other cluster.
+/// The part of the response to a coordinator's poll that concerns one other cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct PartnerListing {
     /// Null if this key's owner has no transit account for it.

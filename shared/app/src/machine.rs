@@ -110,10 +110,10 @@ pub trait Machine: Executor + Debug + Send + 'static {
         *Self::SNAPSHOT_VERSIONS.end()
     }
 
-    /// Encodes the current reference data as a list of events, to be stored in a snapshot. Gateways and
-    /// sequencers that start from the snapshot read these events instead of restoring the whole machine. The
-    /// events carry the given originating position (`cause`) and timestamp. `next` is the number of the first
-    /// event after the snapshot.
+    /// Encodes the state that other nodes need, such as the exchange's reference data, as a list of events to
+    /// be stored in a snapshot. Gateways, sequencers and followers that start from the snapshot read these
+    /// events instead of restoring the whole machine. The events carry the given originating position
+    /// (`cause`) and timestamp. `next` is the number of the first event after the snapshot.
     fn definitions(&self, _cause: Position, _timestamp: Nanos, _next: Outbound) -> Vec<u8> {
         Vec::new()
     }

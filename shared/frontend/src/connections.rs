@@ -48,8 +48,8 @@ const HANDSHAKES_PER_CYCLE: usize = 1;
 struct Connection {
     stream: Channel,
     address: IpAddr,
-    /// A clone of the `Arc` shared by all connections from this IP address. Its reference count is used to
-    /// enforce the limit on connections per address.
+    /// A clone of the `Arc` shared by all connections from this IPv4 address or IPv6 /64 network. Its
+    /// reference count is used to enforce the limit on connections per address.
     _counter: Arc<()>,
     unsent: VecDeque<u8>,
     /// Whether the client has closed its side. If so, reading must continue after a short read, because no

@@ -53,8 +53,9 @@ pub trait Frontend: Send + 'static {
     /// Whether the gateway may skip a duty cycle if nothing has arrived from the cluster.
     fn is_idle(&self, now: Nanos) -> bool;
 
-    /// Whether a client of this gateway may be waiting for events that are addressed to `session`. Other events
-    /// can be delivered up to two leader heartbeats late.
+    /// Whether a client of this gateway may be waiting for events that are addressed to `session`. If this
+    /// returns false, the gateway does not wake up for the commit of such events, and may deliver them up to
+    /// two leader heartbeats late.
     fn awaits_events_of(&self, _session: SessionId) -> bool {
         true
     }

@@ -262,7 +262,7 @@ impl GrowingIndex {
         }
     }
 
-    /// Removes a number with this hash.
+    /// Removes `number`, which was inserted under `hash`.
     ///
     /// # Panics
     /// If it is not in the table.

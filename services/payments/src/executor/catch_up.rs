@@ -147,8 +147,8 @@ async fn attempt(app: &App, listing: Listing) -> Option<Time> {
 }
 
 /// Keeps the database up to date with one of the provider's lists. Retries the initial read until it
-/// succeeds, then rereads the list and advances its stored watermark periodically. Returns only on detecting
-/// a database restore.
+/// succeeds, then periodically advances the list's stored watermark and, except for checkout sessions,
+/// rereads the list. Returns only on detecting a database restore.
 async fn follow(app: &App, listing: Listing, mut first: Option<Time>) {
     let mut pause = FIRST_PAUSE;
     let mut noted = loop {

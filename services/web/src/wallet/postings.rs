@@ -239,8 +239,9 @@ impl AccountPast {
         while low < high {
             let middle = low + (high - low) / 2;
             let number = chain.checkpoints[middle];
-            // Unavailable postings are the oldest, so treat them as before the target. If the target lies
-            // among them, the walk below fails.
+            // A posting that is no longer available is older than all the remaining ones, so continue the
+            // search among later postings. If the target itself is no longer available, the walk below
+            // returns an error.
             if self.log.get(number)?.is_some_and(|posting| is_behind(number, &posting)) {
                 high = middle;
             } else {

@@ -20,7 +20,8 @@ use zerocopy::{IntoBytes, transmute};
 
 /// The number of entries per index file.
 const RUN_LEN: usize = 1 << 20;
-/// Bytes of an entry: the hash of its id, and the number of the posting.
+/// The size of an index entry in bytes. An entry holds the hash of a lookup key and the record number of a
+/// posting.
 const ENTRY_LEN: u64 = 16;
 /// The number of entries read at once, which is one checksummed block.
 const BLOCK: u64 = 256;

@@ -95,8 +95,8 @@ const MAJORITY_ROLES: [Role; 2] = [Role::Logger, Role::Supervisor];
 /// The roles without which no order is executed.
 const CORE_ROLES: [Role; 5] = [Role::Sequencer, Role::Engine, Role::Logger, Role::Gateway, Role::Supervisor];
 
-/// A process with at least this many CPU cores spreads its nodes over three threads. That allows one core per
-/// thread, and three more for disks, indexes and the network.
+/// The number of its host's CPU cores that a process must have to itself before its nodes may be spread over
+/// three threads. That allows one core per thread, and three more for disks, indexes and the network.
 const CORES_FOR_THREADS: usize = 6;
 
 impl Configuration {

@@ -332,9 +332,9 @@ bodies! {
         /// The last report that may have been sent. Reports after `told` up to this one are in doubt: a
         /// gateway may have sent them and failed before recording it.
         doubtful: ReportSeq,
-        /// Client messages with a MsgSeqNum (34) below this value were received by a gateway that later
-        /// failed or was partitioned. That gateway may have answered some of them itself, and the new gateway
-        /// cannot know those responses.
+        /// Client messages with a MsgSeqNum (34) below this value may have an unknown outcome, usually
+        /// because they were sent to a gateway that failed or was partitioned. That gateway may have answered
+        /// some of them itself, and the new gateway cannot know those responses.
         orphaned_below: u32,
     }
     /// A session's inbound and outbound FIX sequence numbers were reset to 1, and the session is not logged

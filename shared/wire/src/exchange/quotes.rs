@@ -266,7 +266,7 @@ impl RejectedEntry {
 #[non_exhaustive]
 #[repr(u8)]
 pub enum QuoteStatus {
-    /// The entries were executed, except for the sides that are listed as rejected.
+    /// The quote entries were accepted, except for the sides that are listed as rejected.
     Accepted = 1,
     /// The quotes in the instruments of the request were cancelled.
     Cancelled = 2,

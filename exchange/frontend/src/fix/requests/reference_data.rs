@@ -65,8 +65,9 @@ pub(crate) enum InstrumentFilter {
     Unsupported,
 }
 
-/// Reads the id of a request that the gateway answers itself. No other node sees the id, so long ids are
-/// allowed whatever rules version is active.
+/// Reads the id of a request that the gateway answers itself. The id must fit the 20-byte id field. No other
+/// node sees it, so it may use the packed form for UUIDs and similar ids even if the active rules version
+/// predates that form.
 fn read_short_id(message: &Message<'_>, tag: u32) -> Result<ClOrdId, Rejection> {
     super::read_short_id(message, tag, wire::Rules::LONG_IDS_SINCE)
 }

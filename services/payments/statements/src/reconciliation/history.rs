@@ -104,8 +104,9 @@ impl fmt::Display for LineKey {
 pub struct LineRecord {
     /// How many identical lines have been counted as separate movements.
     pub count: u32,
-    /// Some reports say which of the provider's pay-outs to our bank includes a line. This is set once the
-    /// line's amount has been added to that pay-out's total, so that it is added only once.
+    /// Whether this line's amount has already been added to the total of the pay-out that settled it. Some
+    /// provider reports name that pay-out for each line, and this flag keeps the amount from being added
+    /// twice.
     pub is_itemized: bool,
     /// The data needed to undo the line. Present only if the statement's format lets the bank retract lines
     /// in a later correction.

@@ -30,6 +30,9 @@ const MAX_BATCHES_PER_POLL: usize = 8;
 
 /// If the next frame is still missing after this long, log an error: probably no source has it.
 const MISSING_FRAME_ALARM_AFTER: Nanos = Nanos::SECOND;
+/// The error also needs this many requests for the frame. A node that was stalled itself, for example by a long
+/// command, has let the time pass without asking the sources.
+const MISSING_FRAME_ALARM_REQUESTS: u32 = 16;
 
 /// The production transport, which uses real sockets.
 #[derive(Clone, Copy, Debug)]
@@ -311,6 +314,7 @@ pub struct MulticastSubscription<S = GroupSocket> {
 struct MissingFrame {
     number: u64,
     since: Nanos,
+    requests: u32,
     is_reported: bool,
 }
 
@@ -319,9 +323,12 @@ impl MissingFrame {
     /// been missing long enough to log an error.
     fn note_request(&mut self, now: Nanos, number: u64) -> bool {
         if number != self.number {
-            *self = Self { number, since: now, is_reported: false };
+            *self = Self { number, since: now, requests: 0, is_reported: false };
         }
-        let is_overdue = !self.is_reported && now.since(self.since) >= MISSING_FRAME_ALARM_AFTER;
+        self.requests = self.requests.saturating_add(1);
+        let is_overdue = !self.is_reported
+            && self.requests >= MISSING_FRAME_ALARM_REQUESTS
+            && now.since(self.since) >= MISSING_FRAME_ALARM_AFTER;
         self.is_reported |= is_overdue;
         is_overdue
     }
@@ -584,6 +591,15 @@ mod tests {
         }
 
         fn descriptors(&self, _out: &mut Vec<RawFd>) {}
+    }
+
+    #[test]
+    fn a_node_that_was_stalled_asks_the_sources_again_before_it_reports_a_missing_frame() {
+        let mut missing = MissingFrame::default();
+        assert!(!missing.note_request(Nanos(0), 7));
+        let after_stall = |retry: u64| Nanos::from_millis(5_000 + 2 * retry);
+        let alarms: Vec<_> = (0..100).filter(|retry| missing.note_request(after_stall(*retry), 7)).collect();
+        assert!(matches!(alarms[..], [retry] if retry >= 10), "{alarms:?}");
     }
 
     #[test]

@@ -280,7 +280,7 @@ const fn detail_text(detail: RefusalDetail) -> Option<&'static str> {
     Some(match detail {
         RefusalDetail::LinkedFailed => "another operation of the chain was rejected: see its report",
         RefusalDetail::InvalidChain => {
-            "the chain has no end, has an id twice, or has an operation with another cluster: nothing was done"
+            "the chain has no end, has an id twice, mixes or changes API keys, or has an operation with another cluster: nothing was done"
         }
         RefusalDetail::UpperBound => "the credit account would exceed its upper bound",
         RefusalDetail::NoCreditRight => {

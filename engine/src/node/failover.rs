@@ -18,9 +18,9 @@ const MAX_LAG_WHILE_READY: u64 = 32_768;
 
 const _: () = assert!(MAX_LAG_TO_BECOME_READY < MAX_LAG_WHILE_READY);
 
-/// The maximum to which the takeover timeout can back off if the standby engine does not publish events of
-/// its own. It is low because, after the hot engine fails, clients then receive nothing until the standby
-/// takes over.
+/// The upper limit for the backoff of the takeover timeout, in clusters whose standby engine publishes no
+/// events. The limit is low because clients of such a cluster receive nothing between the hot engine's
+/// failure and the takeover.
 pub(crate) const MAX_TAKEOVER_TIMEOUT: Nanos = Nanos::from_millis(200);
 
 /// The heartbeat timeouts of an engine's failure detector.

@@ -46,7 +46,8 @@ pub enum Kind {
     Failed = 18,
     /// With an empty payload: the request's session does not exist, so this transmission of the request was
     /// not executed. With a non-empty payload: the session exists and an earlier transmission was executed,
-    /// but its long reply cannot be delivered.
+    /// but its reply was too long to keep for retries, or for this client to read. The payload is a text that
+    /// explains this.
     Expired = 19,
     /// An acknowledgement without a reply: the session was closed, or has already executed a later request.
     Done = 20,

@@ -147,8 +147,8 @@ impl Remittance {
     /// A hash that is the same for every execution of one request.
     ///
     /// Some requests can move a different amount when re-executed after data loss: moving an account,
-    /// resolving a hold, or transferring the available balance. Their digest excludes the amount, so that a
-    /// repair settles only the difference.
+    /// resolving a hold, or transferring the available balance. Their digest excludes the amount. A repair
+    /// therefore recognises both executions as the same request, and settles only the difference.
     #[must_use]
     pub fn digest(&self) -> [u8; 16] {
         let mut head = self.head(CREDIT);

@@ -22,8 +22,9 @@ pub struct LimitUsage {
 }
 
 impl Exchange {
-    /// Raises a limit. While the exchange is still unused, the command may also lower it. The first commands
-    /// of a new exchange use this to override each engine's configured limits with those in the log.
+    /// Raises a limit. In a new exchange that has not been used yet, the command may also lower the limit.
+    /// Such an exchange's log starts with these commands, so that all engines get the same limits whatever
+    /// their configuration files say.
     pub(crate) fn raise_limit(&mut self, command: &RaiseLimit, context: &mut CommandContext<'_>) {
         let RaiseLimit { limit, value, act, .. } = *command;
         let mut limits = self.limits;

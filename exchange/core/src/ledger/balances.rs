@@ -45,8 +45,8 @@ impl Exchange {
         }
     }
 
-    /// Iterates over all balances: every currency for configured accounts, and the currencies used so far for
-    /// opened accounts.
+    /// Iterates over all balances: accounts from the configuration have one in every currency, and accounts
+    /// opened by a ledger request have one in each currency that they have used.
     pub(crate) fn all_balances(&self) -> impl Iterator<Item = (AccountId, CurrencyId, Cash)> + Clone {
         self.accounts.cash_balances().chain(self.accounts.opened.all_balances())
     }

@@ -10,7 +10,7 @@ use crate::money::Amount;
 /// only an account's total debt, not the disputes and refunds behind it.
 const UNRECORDED: &str = "";
 
-/// What an account could not pay of one dispute or refund.
+/// The part of one dispute or refund that an account could not pay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Shortfall {
     /// Identifies the dispute or refund.

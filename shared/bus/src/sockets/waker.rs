@@ -15,7 +15,8 @@ pub struct Waker {
 }
 
 impl Waker {
-    /// Creates a waker for a node on the thread of `reader`. It starts woken, for the node's first cycle.
+    /// Creates a waker for a node that runs on `reader`'s thread. The waker starts in the woken state, so
+    /// that the node gets its first cycle without waiting for input.
     #[must_use]
     pub fn new(reader: &Arc<Reader>) -> Self {
         Self { is_woken: Arc::new(AtomicBool::new(true)), reader: Arc::clone(reader) }

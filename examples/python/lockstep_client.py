@@ -957,7 +957,7 @@ class Orders(TypedDict):
 
 
 class PartnerListing(TypedDict):
-    """The part of it about one other cluster."""
+    """The part of the response to a coordinator's poll that concerns one other cluster."""
 
     # Whether more transfers follow.
     has_more: bool
@@ -975,11 +975,11 @@ class PartnerListing(TypedDict):
 
 
 class PartnerPoll(TypedDict):
-    """The part of it about one other cluster."""
+    """The part of a coordinator's poll that concerns one other cluster."""
 
     # List the open transfers to it after this position; none without this field.
     after: NotRequired[int | None]
-    # Its name.
+    # The other cluster's name.
     cluster: str
     # A random number of the coordinator, which then gets only its share of them.
     coordinator: NotRequired[str | None]
@@ -1257,7 +1257,7 @@ class TransitEntry(TypedDict):
     credit_id: str
     # The currency.
     currency: str
-    # How.
+    # The kind of the entry.
     kind: TransitEntryKind
     # The request. Null for a credit from before the clusters were linked.
     request: NotRequired[str | None]

@@ -622,12 +622,12 @@ mod tests {
     #[test]
     fn a_frame_without_a_source_is_reported_once_and_a_late_one_is_not() {
         let mut missing = MissingFrame::default();
-        let second = MISSING_FRAME_ALARM_AFTER.0;
-        assert!(!missing.note_request(Nanos(5), 7));
-        assert!(!missing.note_request(Nanos(4 + second), 7));
-        assert!(!missing.note_request(Nanos(5 + second), 8), "7 has come");
-        assert!(missing.note_request(Nanos(5 + 2 * second), 8));
-        assert!(!missing.note_request(Nanos(5 + 9 * second), 8));
+        // Requests a frame every 2 ms, and returns the times of the alarms.
+        let mut request = |number, millis: std::ops::Range<u64>| -> Vec<u64> {
+            millis.step_by(2).filter(|now| missing.note_request(Nanos::from_millis(*now), number)).collect()
+        };
+        assert_eq!(request(7, 0..1_000), [0; 0], "the frame arrives just in time");
+        assert_eq!(request(8, 1_000..9_000), [2_000]);
     }
 
     #[test]

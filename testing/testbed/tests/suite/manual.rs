@@ -200,7 +200,7 @@ fn resolve(words: &[String]) -> Option<(Program, Vec<String>)> {
         "scripts/bench" => match second? {
             // Benchmarks of cargo.
             "day" | "ledger" | "matching" | "raise-limit" | "replay" => None,
-            script @ ("all" | "edit" | "judge" | "reconcile" | "release") => {
+            script @ ("all" | "edit" | "judge" | "reconcile" | "release" | "service") => {
                 Some((Program::Script(format!("scripts/bench.d/{script}")), arguments[1..].to_vec()))
             }
             _ => lockstep("bench", arguments),

@@ -416,8 +416,8 @@ const START_LEN: usize = 24;
 const VOTER_LEN: usize = 8;
 const RESET_LEN: usize = 16;
 const GATEWAY_LEN: usize = 16;
-/// Founding commands write the initial configuration into the log. Once all of them are there, a snapshot
-/// stores this sentinel in place of their count.
+/// A new log begins with *founding commands*, which record the initial configuration. A snapshot stores how
+/// many of them have been sequenced, or this sentinel once all of them have.
 const FOUNDING_COMPLETE: u64 = u64::MAX;
 
 fn read_epoch_info(bytes: &[u8]) -> Result<EpochInfo, StreamStateError> {

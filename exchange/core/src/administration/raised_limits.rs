@@ -23,8 +23,8 @@ pub struct LimitUsage {
 
 impl Exchange {
     /// Raises a limit. In a new exchange that has not been used yet, the command may also lower the limit.
-    /// Such an exchange's log starts with these commands, so that all engines get the same limits whatever
-    /// their configuration files say.
+    /// A new log starts with `RaiseLimit` commands that set the initial limits, so that all engines get the
+    /// same limits whatever their configuration files say.
     pub(crate) fn raise_limit(&mut self, command: &RaiseLimit, context: &mut CommandContext<'_>) {
         let RaiseLimit { limit, value, act, .. } = *command;
         let mut limits = self.limits;

@@ -34,8 +34,8 @@ pub fn create(connection: &mut Connection, pay_out: &PayOut) -> Result<bool, Dat
 
 /// The creation time to give an account's new pay-out: `now`, or later if needed to put it last in the queue.
 ///
-/// An account's pay-outs in the same currency check its balance one at a time, and [`must_wait`] orders them
-/// by this time. If a new pay-out had an earlier time than one that is already being checked, both would be
+/// The service checks an account's balance for one pay-out at a time in each currency, oldest first (see
+/// [`must_wait`]). If a new pay-out had an earlier time than one that is already being checked, both would be
 /// checked at once. Together they could then take money from sales that are too recent to be paid out.
 ///
 /// # Errors

@@ -58,7 +58,6 @@ pub struct LongText {
 }
 
 impl LongText {
-    #[inline]
     fn new(text: &[u8]) -> Self {
         let mut bytes = [0; CAPACITY];
         bytes[..text.len()].copy_from_slice(text);
@@ -112,22 +111,7 @@ pub(crate) const fn is_encoded(bytes: &[u8; WIDTH]) -> bool {
 }
 
 /// Decodes an id field to a string, escaping any corrupt bytes.
-#[inline]
 pub(crate) fn text_of(bytes: &[u8; WIDTH]) -> LongText {
-    // Fast path for an id that is stored verbatim. It examines and copies the whole field, because a fixed
-    // length lets the compiler use vector instructions instead of a branch for each character.
-    let printable =
-        bytes.iter().enumerate().fold(0_u32, |mask, (at, byte)| mask | u32::from(is_printable(*byte)) << at);
-    let len = printable.trailing_ones() as usize;
-    if bytes.iter().fold(0, |count, byte| count + u8::from(*byte == 0)) == (WIDTH - len) as u8 {
-        return LongText { len: len as u8, ..LongText::new(bytes) };
-    }
-    unusual_text_of(bytes)
-}
-
-/// Decodes an id field that is packed or corrupt.
-#[inline(never)]
-fn unusual_text_of(bytes: &[u8; WIDTH]) -> LongText {
     if let Some(text) = decode(bytes) {
         return text;
     }

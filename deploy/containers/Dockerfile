@@ -1,5 +1,5 @@
 # From the root of the repository:
-#   docker build -f deploy/containers/Dockerfile --build-arg LOCKSTEP_COMMIT="$(git rev-parse --short=8 HEAD)" -t lockstep:0.3.0 .
+#   docker build -f deploy/containers/Dockerfile --build-arg LOCKSTEP_COMMIT="$(git rev-parse --short=8 HEAD)" -t lockstep:0.4.0 .
 
 FROM rust:1.90-bookworm AS build
 ARG LOCKSTEP_COMMIT=unknown

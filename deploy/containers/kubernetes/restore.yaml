@@ -25,7 +25,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: restore
-          image: lockstep:0.3.0
+          image: lockstep:0.4.0
           args: [restore, --from, s3://bucket/venue, --logger, logger-NUMBER, --accept-loss, --interface, $(POD_ADDRESS)]
           env:
             - name: POD_ADDRESS

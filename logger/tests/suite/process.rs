@@ -5,7 +5,7 @@ use crate::support;
 use crate::support::History;
 use archive::HistoryClient;
 use logger::{DurableState, PromiseFile, PromiseStore};
-use std::process::Command;
+use rustix::process::{Signal, kill_process};
 use wire::{Incarnation, Position};
 
 fn check_process_with(durability: &str) {
@@ -36,8 +36,7 @@ fn check_process_with(durability: &str) {
     drop(handed_on);
     assert!(client.list_snapshots().unwrap().is_empty());
 
-    let pid = running.id().as_raw_nonzero().to_string();
-    assert!(Command::new("kill").args(["-TERM", &pid]).status().unwrap().success());
+    kill_process(running.id(), Signal::TERM).unwrap();
     assert!(running.wait().unwrap().success());
     assert!(HistoryClient::connect(peer, CONNECT).is_err(), "it stops with the process");
     let data = dir.path().join("data/logger-1");

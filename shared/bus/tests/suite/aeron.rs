@@ -6,8 +6,8 @@ use crate::conformance;
 use crate::conformance::{Clock, Consumer, content, group, publication, subscription};
 use bus::aeron::MediaDriver;
 use bus::{AeronOptions, Delivery, GroupTransport, Publication, Subscription};
+use rustix::process::{Pid, Signal, kill_process};
 use std::net::SocketAddr;
-use std::process::Command;
 use testing::skip::{needs, skip};
 use wire::Nanos;
 
@@ -114,12 +114,17 @@ fn a_subscriber_that_was_not_polled_for_long_continues() {
     assert_eq!(reader.stats().receiver.malformed, 0);
 }
 
+fn send_signal(driver: &MediaDriver, signal: Signal) {
+    let process = Pid::from_raw(driver.id().try_into().unwrap()).unwrap();
+    kill_process(process, signal).unwrap();
+}
+
 /// Time without a sign of life after which the driver drops a client (`MediaDriver`'s settings).
 const CLIENT_TIMEOUT: Nanos = Nanos(5 * Nanos::SECOND.0);
 
 #[test]
 fn publications_and_subscriptions_report_the_end_of_the_driver() {
-    for signal in ["TERM", "KILL"] {
+    for signal in [Signal::TERM, Signal::KILL] {
         let Some((driver, transport)) = driver() else { return };
         let (clock, group) = (Clock::start(), group());
         let mut publication = publication(&transport, group, 64);
@@ -128,8 +133,7 @@ fn publications_and_subscriptions_report_the_end_of_the_driver() {
             publication.do_work(clock.now()).unwrap();
             subscription.poll(clock.now(), &mut |_, _| Delivery::Accepted).unwrap();
         }
-        let sent = Command::new("kill").args(["-s", signal, &driver.id().to_string()]).status().unwrap();
-        assert!(sent.success());
+        send_signal(&driver, signal);
         let first_error = |cycle: &mut dyn FnMut(Nanos) -> std::io::Result<usize>| loop {
             match cycle(clock.now()) {
                 Ok(_) => std::thread::yield_now(),
@@ -138,9 +142,9 @@ fn publications_and_subscriptions_report_the_end_of_the_driver() {
         };
         let expected = format!("the media driver in {} has exited", driver.directory().display());
         let error = first_error(&mut |now| publication.do_work(now));
-        assert!(error.contains(&expected), "{signal}: {error}");
+        assert!(error.contains(&expected), "{signal:?}: {error}");
         let error = first_error(&mut |now| subscription.poll(now, &mut |_, _| Delivery::Accepted));
-        assert!(error.contains(&expected), "{signal}: {error}");
+        assert!(error.contains(&expected), "{signal:?}: {error}");
     }
 }
 
@@ -169,11 +173,6 @@ fn a_subscriber_receives_a_publication_again_that_was_silent_for_long() {
     let mut publication = publication(&sending, group, 1 << 16);
     let mut reader = subscription(&receiving, group, 4_096, vec![SocketAddr::V4(publication.local_addr())]);
     let mut consumer = Consumer::with_room(u64::MAX);
-    let signal = |name: &str| {
-        assert!(
-            Command::new("kill").args(["-s", name, &frozen.id().to_string()]).status().unwrap().success()
-        );
-    };
     let mut deliver = |until: u64, not_before: Nanos| {
         while consumer.delivered < until || clock.now() < not_before {
             if publication.next_number() <= until {
@@ -185,8 +184,8 @@ fn a_subscriber_receives_a_publication_again_that_was_silent_for_long() {
         }
     };
     deliver(10, Nanos(0));
-    signal("STOP");
+    send_signal(&frozen, Signal::STOP);
     deliver(10, clock.now().saturating_add(Nanos::from_millis(1_600)));
-    signal("CONT");
+    send_signal(&frozen, Signal::CONT);
     deliver(20, Nanos(0));
 }

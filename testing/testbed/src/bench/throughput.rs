@@ -289,7 +289,8 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
     for (name, rivals) in ROWS.iter().zip(&rows) {
         write!(out, "{name:<44}{:>12}", text(rivals[0].measured(), 1))?;
         for rival in rivals {
-            write!(out, "{:>12}{:>8}", text(rival.baseline(), 1), text(rival.ratio(), 2))?;
+            // The spaces keep the columns apart even if a ratio is huge, as it is with a divisor near zero.
+            write!(out, " {:>11} {:>7}", text(rival.baseline(), 1), text(rival.ratio(), 2))?;
         }
         writeln!(out)?;
     }

@@ -289,7 +289,9 @@ pub(super) fn run(args: &ThroughputArgs, out: &mut dyn Write, shutdown: &Shutdow
     for (name, rivals) in ROWS.iter().zip(&rows) {
         write!(out, "{name:<44}{:>12}", text(rivals[0].measured(), 1))?;
         for rival in rivals {
-            // The spaces keep the columns apart even if a ratio is huge, as it is with a divisor near zero.
+            // Start each column with a space, because `scripts/bench all` splits these rows at spaces. A ratio
+            // can be wider than its column, for example if the other run rejected almost no requests. Without
+            // the space, it would merge with the previous number.
             write!(out, " {:>11} {:>7}", text(rival.baseline(), 1), text(rival.ratio(), 2))?;
         }
         writeln!(out)?;

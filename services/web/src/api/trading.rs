@@ -464,10 +464,7 @@ pub(crate) async fn cancel_after(
 /// wait until the log shows this node's own logon with that token.
 async fn owner_of_new_orders(app: &App, trader: Trader) -> Result<SessionId, Problem> {
     let search = |state: &ExchangeState| {
-        let is_known = trader.session.is_key()
-            || !state.has_rules_6()
-            || state.keyring.logon_token(trader.session) == Some(trader.token);
-        state.sessions_of(trader.session).next().filter(|_| is_known)
+        state.sessions_of(trader.session).next().filter(|_| !awaits_logon(state, trader))
     };
     for _ in 0..LOGON_WAITS {
         if let Some(owner) = wait_for(app, search).await {
@@ -475,6 +472,13 @@ async fn owner_of_new_orders(app: &App, trader: Trader) -> Result<SessionId, Pro
         }
     }
     Err(unanswered(RequestError::Unreachable))
+}
+
+/// Whether this key's new orders must wait until the log shows this node's logon with the key's token.
+fn awaits_logon(state: &ExchangeState, trader: Trader) -> bool {
+    !trader.session.is_key()
+        && state.has_rules_6()
+        && state.keyring.logon_token(trader.session) != Some(trader.token)
 }
 
 /// Rejects a field that needs rules version 6 until that version is active. A gateway of an earlier release
@@ -506,6 +510,11 @@ pub(crate) fn submit(
 
 /// The orders that a request is about, whether it names them by `id` or by `clientOrderId`.
 fn subject(app: &App, trader: Trader, fields: &Fields) -> Subject {
+    // Orders that poll for the logon side by side would be sent in whichever order they notice it, so a later
+    // order could take an earlier one's funds or time priority. Send them one at a time instead.
+    if fields.has("place") && awaits_logon(&app.state(), trader) {
+        return Subject::All;
+    }
     let named =
         |name| ["place", "change", "cancel"].into_iter().find_map(|request| fields.peek(request, name));
     if let Some(key) = named("clientOrderId").and_then(IdempotencyKey::new) {

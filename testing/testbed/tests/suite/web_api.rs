@@ -48,6 +48,11 @@ pub(crate) fn code(response: &Response) -> (u16, &str) {
     (response.status, response.body["code"].as_str().unwrap_or_default())
 }
 
+/// An order's id as a number. Ids are strings in JSON, where "100" would sort before "99".
+pub(crate) fn order_id(order: &Value) -> u64 {
+    order["id"].as_str().and_then(|id| id.parse().ok()).unwrap_or_else(|| panic!("{order}"))
+}
+
 fn orders(response: &Response) -> Vec<String> {
     let orders = response.body["orders"].as_array().unwrap_or_else(|| panic!("{response:?}"));
     orders.iter().map(|order| order["clientOrderId"].as_str().unwrap().to_owned()).collect()
@@ -119,7 +124,7 @@ fn orders_are_listed_batched_checked_and_cancelled_together() {
     assert_eq!(statuses, [201, 422, 201, 404, 422], "{answer:?}");
     assert_eq!(results[1]["error"]["code"], "offTick");
     assert_eq!(results[1]["error"]["detail"], "the price is not a multiple of the tick, 0.0100");
-    assert!(results[0]["order"]["id"].as_str() < results[2]["order"]["id"].as_str(), "in their order");
+    assert!(order_id(&results[0]["order"]) < order_id(&results[2]["order"]), "in their order: {answer:?}");
 
     // Checked only.
     let mut order = buy("10.00", "3");

@@ -1,11 +1,15 @@
 //! What trading programs rely on: the order of their requests, an answer to each, and streams and histories without gaps.
 
-use crate::support::Cluster;
 use crate::support::web::{HttpClient, WebSocketClient};
-use crate::web_api::{Exchange, buy, code, exchange};
+use crate::support::{Cluster, binaries};
+use crate::web_api::{Exchange, buy, code, exchange, order_id};
+use cluster::Role;
 use follower::{EventPosition, Follower, Received, View};
+use launcher::{LocalCluster, LocalPlan, token_of};
+use node::Configuration;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::TcpStream;
 use testing::wait;
 use wire::{Event, EventData};
 
@@ -185,6 +189,44 @@ fn requests_about_one_order_take_effect_in_the_order_sent() {
         assert_eq!(trader.get("/v1/order").body["orders"], json!([]));
     }
     cluster.stop();
+}
+
+#[test]
+fn a_batch_keeps_its_order_while_the_web_node_waits_for_its_first_logon() {
+    const BATCHES: usize = 32;
+    let directory = tempfile::tempdir().unwrap();
+    let plan = LocalPlan { webs: 1, more: HIGH_RATES.to_owned(), ..LocalPlan::default() };
+    let configuration = Configuration::load(&plan.write(directory.path()).unwrap()).unwrap();
+    let gateways: Vec<_> = configuration.nodes_of(Role::Gateway).cloned().collect();
+    let address = configuration.nodes_of(Role::Web).next().unwrap().api.unwrap();
+    let trader = HttpClient { address, token: Some(token_of(1)) };
+    let mut cluster = LocalCluster::start(configuration, binaries()).unwrap();
+    for gateway in &gateways {
+        cluster.kill(&gateway.name).unwrap();
+    }
+    wait::until("the web node listens", || TcpStream::connect(address).is_ok());
+    wait::until("the web node knows what is traded", || trader.has_instruments());
+
+    let requests = vec![json!({ "place": buy("10.00", "1") }); 20];
+    let place_batch = || {
+        let mut results = Vec::new();
+        // On a slow machine, the orders may time out before a gateway is up.
+        wait::until("a whole batch is placed", || {
+            results = batch(&trader, &requests);
+            statuses(&results) == [201; 20]
+        });
+        let ids: Vec<_> = results.iter().map(|result| order_id(&result["order"])).collect();
+        assert!(ids.is_sorted(), "an order has overtaken an earlier one: {ids:?}");
+    };
+    std::thread::scope(|scope| {
+        for _ in 0..BATCHES {
+            scope.spawn(place_batch);
+        }
+        for gateway in &gateways {
+            cluster.start_node(gateway).unwrap();
+        }
+    });
+    Cluster { cluster, directory }.stop();
 }
 
 #[test]

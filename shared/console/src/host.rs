@@ -27,8 +27,8 @@ use wire::Nanos;
 /// `LONGEST_DELAY`, and resets once the node has run for that long.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const LONGEST_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// How long a graceful shutdown may take. If some nodes are still running after this time, the process exits
-/// without waiting for them.
+/// How long a graceful shutdown may take in addition to the handovers. If some nodes are still running after
+/// this time, the process exits without waiting for them.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
 
 /// The order in which roles are stopped. Gateways go first among the core roles, so that clients are logged
@@ -454,7 +454,10 @@ impl HostProcess {
 
     /// Stops all nodes, one role at a time.
     fn stop(mut self) -> anyhow::Result<()> {
-        let until = self.clock.now().saturating_add(STOP_TIMEOUT);
+        // The leading sequencer and then the hot engine each wait up to one failover timeout for a successor.
+        // Allow for both, or a long `timing.failover` would leave the logger no time to sync its log.
+        let handovers = Nanos(2 * self.configuration.timing.failover.0);
+        let until = self.clock.now().saturating_add(handovers).saturating_add(STOP_TIMEOUT);
         for role in STOP_ORDER {
             let nodes = self.nodes.values().filter(|node| node.entry.role == role);
             let names: Vec<_> = nodes.map(|node| node.entry.name.clone()).collect();
@@ -467,7 +470,7 @@ impl HostProcess {
             while names.iter().any(|name| self.running(name).is_some()) {
                 anyhow::ensure!(
                     self.clock.now() < until,
-                    "{} do not stop: the process exits without them",
+                    "{} did not stop in time, so the process exits without stopping its remaining nodes",
                     names.join(", ")
                 );
                 if let Some(event) = self.next_event(until) {

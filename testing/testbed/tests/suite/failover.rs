@@ -4,7 +4,7 @@ use crate::support::Cluster;
 use crate::support::client::{Client, value};
 use cluster::status::Detail;
 use cluster::{EngineMode, Role};
-use launcher::{LocalCluster, LocalPlan};
+use launcher::{LocalCluster, LocalPlan, Shape};
 use node::{NodeEntry, Shutdown};
 use rustix::process::Signal;
 use testing::wait;
@@ -72,6 +72,20 @@ fn a_killed_engine_and_a_killed_sequencer_are_replaced_without_a_timeout() {
     cluster.kill(&hot.name).unwrap();
     client.order("without-the-hot-engine");
     client.wait_for_report("without-the-hot-engine", '0');
+}
+
+#[test]
+fn a_process_stops_cleanly_after_two_long_handovers_have_timed_out() {
+    let more = "[timing]\nfailover = \"5100ms\"\n".to_owned();
+    let mut running = Cluster::start(&LocalPlan { more, ..LocalPlan::of(Shape::ThreeHosts) });
+    let cluster = &mut running.cluster;
+    let leading = leader(cluster);
+    // Without supervisors, the sequencer and then the engine each wait in vain to be replaced.
+    for supervisor in nodes(cluster, Role::Supervisor) {
+        cluster.kill(&supervisor.name).unwrap();
+    }
+    let process = cluster.configuration().process_name(&leading).to_owned();
+    cluster.stop_process(&process).unwrap();
 }
 
 #[test]

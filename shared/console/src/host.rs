@@ -27,8 +27,9 @@ use wire::Nanos;
 /// `LONGEST_DELAY`, and resets once the node has run for that long.
 const FIRST_DELAY: Nanos = Nanos::SECOND;
 const LONGEST_DELAY: Nanos = Nanos(60 * Nanos::SECOND.0);
-/// How long a graceful shutdown may take in addition to the handovers. If some nodes are still running after
-/// this time, the process exits without waiting for them.
+/// How long a graceful shutdown may take, not counting the time allowed for the leading sequencer and the hot
+/// engine to hand over to their standbys. If nodes are still running after that, the process exits without
+/// waiting for them.
 const STOP_TIMEOUT: Nanos = Nanos(10 * Nanos::SECOND.0);
 
 /// The order in which roles are stopped. Gateways go first among the core roles, so that clients are logged
@@ -454,8 +455,9 @@ impl HostProcess {
 
     /// Stops all nodes, one role at a time.
     fn stop(mut self) -> anyhow::Result<()> {
-        // The leading sequencer and then the hot engine each wait up to one failover timeout for a successor.
-        // Allow for both, or a long `timing.failover` would leave the logger no time to sync its log.
+        // Before it stops, a leading sequencer waits up to `timing.failover` for a standby to take over. A hot
+        // engine then does the same. Extend the deadline by these two waits. Otherwise they could use it up,
+        // and the process would exit before the logger, which stops last, has synced its log to disk.
         let handovers = Nanos(2 * self.configuration.timing.failover.0);
         let until = self.clock.now().saturating_add(handovers).saturating_add(STOP_TIMEOUT);
         for role in STOP_ORDER {

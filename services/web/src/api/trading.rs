@@ -474,7 +474,10 @@ async fn owner_of_new_orders(app: &App, trader: Trader) -> Result<SessionId, Pro
     Err(unanswered(RequestError::Unreachable))
 }
 
-/// Whether this key's new orders must wait until the log shows this node's logon with the key's token.
+/// Whether this web node must delay the trader's new orders because it has not yet seen its own gateway logon
+/// in the log. An API key from the key file has a separate session at each web node, and only the logon event
+/// shows which sessions share the key. [`owner_of_new_orders`] needs that to choose the order's session. API
+/// keys that are stored in the log never wait.
 fn awaits_logon(state: &ExchangeState, trader: Trader) -> bool {
     !trader.session.is_key()
         && state.has_rules_6()
@@ -510,8 +513,9 @@ pub(crate) fn submit(
 
 /// The orders that a request is about, whether it names them by `id` or by `clientOrderId`.
 fn subject(app: &App, trader: Trader, fields: &Fields) -> Subject {
-    // Orders that poll for the logon side by side would be sent in whichever order they notice it, so a later
-    // order could take an earlier one's funds or time priority. Send them one at a time instead.
+    // Until this web node's gateway logon appears in the log, each new order waits for it in a polling loop of
+    // its own. A later order could see the logon first, overtake an earlier order, and take its funds or time
+    // priority. `Subject::All` prevents that by making each of these orders a barrier in the request queue.
     if fields.has("place") && awaits_logon(&app.state(), trader) {
         return Subject::All;
     }

@@ -80,7 +80,9 @@ fn a_process_stops_cleanly_after_two_long_handovers_have_timed_out() {
     let mut running = Cluster::start(&LocalPlan { more, ..LocalPlan::of(Shape::ThreeHosts) });
     let cluster = &mut running.cluster;
     let leading = leader(cluster);
-    // Without supervisors, the sequencer and then the engine each wait in vain to be replaced.
+    // Kill the supervisors, so that nobody can appoint a new leading sequencer or hot engine. At shutdown, these
+    // two nodes then each wait the full `timing.failover` for a standby to take over. Together, the waits exceed
+    // the 10 seconds that the process allows for the rest of its shutdown.
     for supervisor in nodes(cluster, Role::Supervisor) {
         cluster.kill(&supervisor.name).unwrap();
     }

@@ -48,7 +48,8 @@ pub(crate) fn code(response: &Response) -> (u16, &str) {
     (response.status, response.body["code"].as_str().unwrap_or_default())
 }
 
-/// An order's id as a number. Ids are strings in JSON, where "100" would sort before "99".
+/// Parses an order's id, so that ids can be compared numerically. The API returns ids as strings, and as a
+/// string "100" would sort before "99".
 pub(crate) fn order_id(order: &Value) -> u64 {
     order["id"].as_str().and_then(|id| id.parse().ok()).unwrap_or_else(|| panic!("{order}"))
 }

@@ -201,6 +201,7 @@ fn a_batch_keeps_its_order_while_the_web_node_waits_for_its_first_logon() {
     let address = configuration.nodes_of(Role::Web).next().unwrap().api.unwrap();
     let trader = HttpClient { address, token: Some(token_of(1)) };
     let mut cluster = LocalCluster::start(configuration, binaries()).unwrap();
+    // Kill the gateways before the web node can log on, so that the batches below have to wait for its logon.
     for gateway in &gateways {
         cluster.kill(&gateway.name).unwrap();
     }
@@ -210,7 +211,7 @@ fn a_batch_keeps_its_order_while_the_web_node_waits_for_its_first_logon() {
     let requests = vec![json!({ "place": buy("10.00", "1") }); 20];
     let place_batch = || {
         let mut results = Vec::new();
-        // On a slow machine, the orders may time out before a gateway is up.
+        // Retry the batch, because on a slow machine its orders may time out before a gateway has restarted.
         wait::until("a whole batch is placed", || {
             results = batch(&trader, &requests);
             statuses(&results) == [201; 20]

@@ -372,6 +372,13 @@ groups:
           summary: "{{ $labels.cluster }}: a segment of the backup is missing or damaged"
           description: "A restore would end there. Point backup.to at an empty place."
           runbook: "docs/reference/runbook.md#a-backup-is-old-or-damaged"
+      - alert: LockstepBackupOfOtherLog
+        expr: max by (cluster) (lockstep_backup_of_other_log) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.cluster }}: backup.to holds the backup of another log"
+          description: "The cluster may have lost all its data. Restore that backup, or point backup.to at an empty place."
+          runbook: "docs/reference/runbook.md#the-backup-is-of-another-log"
       - alert: LockstepSecondSiteDown
         expr: lockstep_relay_connected == 0
         for: 1m

@@ -13,6 +13,7 @@
 //!   from operators who have the required permission.
 //! - A Raft leader that is cut off from a majority of the loggers appoints no sequencer or engine, and
 //!   transfers leadership to a supervisor that is not cut off.
+//! - No new log begins while `backup.to` holds the backup of an earlier one.
 //! - Without a majority of the supervisors, no decisions are made. Trading continues with the current
 //!   sequencer and engines.
 //!

@@ -133,6 +133,11 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         self.core.set_restored_at(last);
     }
 
+    /// See [`Supervisor::set_may_begin_log`].
+    pub fn set_may_begin_log(&mut self, may_begin_log: bool) {
+        self.core.set_may_begin_log(may_begin_log);
+    }
+
     /// A message for operators that describes this supervisor's current problem, if it has one.
     #[must_use]
     pub fn problem(&self) -> Option<&str> {

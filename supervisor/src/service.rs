@@ -161,8 +161,8 @@ impl SupervisorService {
     }
 
     fn report_problem(&mut self) {
-        let of_log = self.problem_of_log();
-        let problem = of_log.as_deref().or(self.node.problem());
+        let own = self.problem_of_log().or_else(|| self.backups.as_ref()?.problem());
+        let problem = own.as_deref().or(self.node.problem());
         if problem != self.problem.as_deref() {
             problem.inspect(|problem| tracing::error!("{problem}"));
             self.problem = problem.map(str::to_owned);
@@ -201,11 +201,15 @@ impl Duty for SupervisorService {
         // apply all records of earlier leaders, so the list of removed nodes that is read afterwards is
         // complete.
         let leads = self.node.log().is_leader();
+        if let Some(backups) = &mut self.backups {
+            let may_begin_log = backups.poll_new_log(now, self.node.core())?;
+            self.node.set_may_begin_log(may_begin_log);
+        }
         let work = self.node.do_work(now)?;
         let (log, core) = (self.node.log(), self.node.core());
         log.defer_candidacy(core.is_beside_leading_sequencer());
         log.set_removed(leads.then(|| core.control().operators().removed()));
-        self.backups.iter().for_each(|backups| backups.set_active(leads));
+        self.backups.iter().for_each(|backups| backups.set_active(leads && !core.awaits_cold_start()));
         self.report_problem();
         Ok(work)
     }

@@ -10,6 +10,7 @@
 //! | `segments` | appends to a journal in a backup |
 //! | `take` | one backup run, which creates or extends a backup |
 //! | `schedule` | the periodic runs configured by `[backup]` |
+//! | `earlier_log` | keeps an empty cluster from beginning a new log beside the backup of an earlier one |
 //! | `download` | reads a backup in a bucket, for a check or a restore |
 //! | `lineage`, `waiver` | marker files that a restore or a recovery writes for the supervisors |
 //!
@@ -26,6 +27,7 @@
 #[cfg(feature = "bucket")]
 mod bucket;
 mod download;
+mod earlier_log;
 mod lineage;
 mod place;
 mod schedule;

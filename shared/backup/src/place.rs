@@ -1,5 +1,7 @@
 //! The storage interface for backups, and its implementation for a local directory.
 
+use crate::LOG;
+use crate::segments::first_number;
 use anyhow::Context;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::File;
@@ -45,10 +47,37 @@ pub(super) fn open(place: &str) -> anyhow::Result<Box<dyn Place>> {
     if !is_url(place) {
         return Ok(Box::new(Directory::open(Path::new(place))?));
     }
+    open_bucket(place)
+}
+
+fn open_bucket(url: &str) -> anyhow::Result<Box<dyn Place>> {
     #[cfg(feature = "bucket")]
-    return Ok(Box::new(super::bucket::Bucket::open(place)?));
+    return Ok(Box::new(super::bucket::Bucket::open(url)?));
     #[cfg(not(feature = "bucket"))]
-    anyhow::bail!("this program was built without buckets: build it with its default features");
+    anyhow::bail!(
+        "cannot use {url}, because this program was built without buckets: build it with its default features"
+    );
+}
+
+/// Whether a backup location holds a segment of a log. Unlike [`open`], this creates and locks nothing, so
+/// all supervisors can call it at once.
+pub(super) fn holds_log(place: &str) -> anyhow::Result<bool> {
+    let files =
+        if is_url(place) { open_bucket(place)?.files(LOG)? } else { files_in(&Path::new(place).join(LOG))? };
+    Ok(files.iter().any(|file| first_number(&file.name).is_some()))
+}
+
+/// The files in a local directory, ascending; none if the directory does not exist.
+fn files_in(path: &Path) -> anyhow::Result<Vec<StoredFile>> {
+    let names = std::fs::read_dir(path).and_then(|entries| {
+        entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+    });
+    let mut names: Vec<String> = match names {
+        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
+        names => names.with_context(|| format!("cannot list {}", path.display()))?,
+    };
+    names.sort_unstable();
+    Ok(names.into_iter().map(|name| StoredFile { name, version: String::new() }).collect())
 }
 
 struct Directory {
@@ -105,16 +134,7 @@ pub(super) fn try_lock(directory: &Path) -> io::Result<Option<File>> {
 
 impl Place for Directory {
     fn files(&self, folder: &str) -> anyhow::Result<Vec<StoredFile>> {
-        let path = self.path.join(folder);
-        let names = std::fs::read_dir(&path).and_then(|entries| {
-            entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
-        });
-        let mut names: Vec<String> = match names {
-            Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-            names => names.with_context(|| format!("cannot list {}", path.display()))?,
-        };
-        names.sort_unstable();
-        Ok(names.into_iter().map(|name| StoredFile { name, version: String::new() }).collect())
+        files_in(&self.path.join(folder))
     }
 
     fn download(&self, folder: &str, name: &str, to: &Path) -> anyhow::Result<()> {

@@ -1,6 +1,10 @@
-//! Takes the periodic backups configured by `[backup]`, on a background thread.
+//! Takes the periodic backups configured by `[backup]`, on a background thread, and reports what their
+//! destination holds.
 
+use crate::earlier_log::EarlierLogSearch;
+use crate::segments::{Damaged, OtherLog};
 use anyhow::Context;
+use cluster::Supervisor;
 use node::configuration::BackupSchedule;
 use node::metrics::Gauge;
 use node::{Clock, Configuration, Started, health};
@@ -20,6 +24,11 @@ const NICE: i32 = 10;
 #[derive(Debug)]
 pub struct Schedule {
     is_active: Arc<AtomicBool>,
+    destination: String,
+    /// Runs while the cluster is about to begin a new log.
+    search: Option<EarlierLogSearch>,
+    /// Whether the search has found a backup. The metric's thread reads it.
+    is_new_log_held: Arc<AtomicBool>,
 }
 
 impl Schedule {
@@ -43,7 +52,15 @@ impl Schedule {
             "1 if this supervisor's last backup found a segment missing or damaged",
             damaged.clone(),
         );
-        let is_active = Arc::new(AtomicBool::new(false));
+        let [is_active, is_new_log_held, is_of_other_log] =
+            [(); 3].map(|()| Arc::new(AtomicBool::new(false)));
+        let signs = [Arc::clone(&is_new_log_held), Arc::clone(&is_of_other_log)];
+        metrics.add_computed(
+            "lockstep_backup_of_other_log",
+            "1 if `backup.to` holds the backup of another log than the cluster's, or of any log while the loggers are empty",
+            move || Some(f64::from(u8::from(signs.iter().any(|sign| sign.load(Ordering::Relaxed))))),
+        );
+        let destination = schedule.to.clone();
         let runner = Runner {
             configuration: configuration.clone(),
             schedule,
@@ -51,12 +68,37 @@ impl Schedule {
             is_active: Arc::downgrade(&is_active),
             completed,
             damaged,
+            is_of_other_log,
         };
         let spawned = std::thread::Builder::new()
             .name("backup".to_owned())
             .spawn(health::inherit(move || runner.run()));
         spawned.context("cannot start the thread for backups")?;
-        Ok(Some(Self { is_active }))
+        Ok(Some(Self { is_active, destination, search: None, is_new_log_held }))
+    }
+
+    /// Returns whether the supervisor may begin a new log, and looks for the backup of an earlier log while
+    /// it is about to. The result is false until that search has a verdict.
+    ///
+    /// # Errors
+    /// The thread for the search cannot be started.
+    pub fn poll_new_log(&mut self, now: Nanos, supervisor: &Supervisor) -> anyhow::Result<bool> {
+        // The search continues while a logger is briefly silent, so that its timeout does not begin again.
+        if !supervisor.awaits_cold_start() {
+            self.search = None;
+        } else if self.search.is_none() && supervisor.is_about_to_begin_log(now) {
+            self.search = Some(EarlierLogSearch::start(&self.destination, now)?);
+        }
+        self.search.iter_mut().for_each(EarlierLogSearch::poll);
+        let search = self.search.as_ref();
+        self.is_new_log_held.store(search.is_some_and(EarlierLogSearch::has_found_backup), Ordering::Relaxed);
+        Ok(search.is_some_and(|search| search.allows_new_log(now)))
+    }
+
+    /// A message for operators, while the backup of an earlier log keeps the cluster from beginning a new one.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        self.search.as_ref()?.problem()
     }
 
     /// Sets whether this node is responsible for backups. On becoming responsible it takes one immediately,
@@ -73,6 +115,7 @@ struct Runner {
     is_active: Weak<AtomicBool>,
     completed: Gauge,
     damaged: Gauge,
+    is_of_other_log: Arc<AtomicBool>,
 }
 
 impl Runner {
@@ -89,6 +132,7 @@ impl Runner {
             let now = self.clock.now();
             if !is_active && now >= due {
                 self.damaged.set(0);
+                self.is_of_other_log.store(false, Ordering::Relaxed);
             }
             if !is_active || now < due {
                 std::thread::park_timeout(POLL_INTERVAL);
@@ -97,6 +141,7 @@ impl Runner {
             match crate::take(&self.configuration, to, Some(turn)) {
                 Ok(taken) => {
                     self.damaged.set(taken.damage.is_some().into());
+                    self.is_of_other_log.store(false, Ordering::Relaxed);
                     self.completed.set(seconds(now));
                     match &taken.damage {
                         Some(damage) => tracing::error!("{damage}"),
@@ -108,9 +153,10 @@ impl Runner {
                     (due, retry) = (now.saturating_add(*every), FIRST_RETRY);
                 }
                 Err(error) => {
-                    if error.is::<crate::segments::Damaged>() {
+                    if error.is::<Damaged>() {
                         self.damaged.set(1);
                     }
+                    self.is_of_other_log.fetch_or(error.is::<OtherLog>(), Ordering::Relaxed);
                     tracing::error!("the scheduled backup has failed, and is tried again: {error:#}");
                     due = self.clock.now().saturating_add(retry.min(*every));
                     retry = Nanos(retry.0 * 2).min(*every);

@@ -3,7 +3,8 @@
 use super::place::Place;
 use anyhow::{Context, ensure};
 use journal::{
-    Digest, Expected, HEADER_LEN, Header, MIN_SEGMENT_LEN, Scanned, Seal, Seals, SegmentHasher, Stream,
+    Digest, Expected, HEADER_LEN, Header, JournalError, MIN_SEGMENT_LEN, Scanned, Seal, Seals, SegmentHasher,
+    Stream,
 };
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
@@ -22,6 +23,14 @@ const CHECKED_PER_TURN: u64 = 8;
 #[derive(Debug, thiserror::Error)]
 #[error("{0}: make a new backup in an empty place")]
 pub(super) struct Damaged(String);
+
+/// The existing backup has no frame in common with the cluster's log.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "it holds the backup of another log. If this cluster has lost its data and begun a new log, stop it and restore that backup. \
+     Otherwise, make a new backup in an empty place"
+)]
+pub(super) struct OtherLog;
 
 /// The range of record numbers that a journal in a backup must contain. Backups from earlier releases do not
 /// record it.
@@ -114,13 +123,33 @@ impl<'a> SegmentWriter<'a> {
 
     /// Downloads a segment, checks its records, and hashes them.
     fn read_back(&self, name: &str) -> anyhow::Result<(Scanned, SegmentHasher)> {
+        self.visit_segment(name, &mut |_| {})
+    }
+
+    /// The position of the oldest record that was stored before this run, if there is one.
+    pub(super) fn read_first(&self) -> anyhow::Result<Option<Position>> {
+        let mut first = None;
+        if let Some(name) = self.names.iter().find(|name| first_number(name).is_some()) {
+            self.visit_segment(name, &mut |position| first = first.or(Some(position)))?;
+        }
+        Ok(first)
+    }
+
+    /// Downloads a segment, checks and hashes its records, and passes each record's position to `visit`.
+    fn visit_segment(
+        &self,
+        name: &str,
+        visit: &mut dyn FnMut(Position),
+    ) -> anyhow::Result<(Scanned, SegmentHasher)> {
         let (directory, mut hasher) = (tempfile::tempdir_in(self.scratch)?, SegmentHasher::default());
         self.place.download(self.folder, name, &directory.path().join(name))?;
         let expected = Expected { cluster: Some(self.header.cluster), stream: Some(self.header.stream) };
         let scanned = journal::scan(directory.path(), expected, 0, &mut |record| {
             hasher.add(record.message);
+            visit(record.position);
             ControlFlow::Continue(())
         });
+        ensure!(!matches!(scanned, Err(JournalError::OtherCluster { .. })), OtherLog);
         let unusable = || Damaged(format!("{}/{name} cannot be continued", self.folder));
         let scanned = scanned.with_context(unusable)?;
         ensure!(scanned.stop.is_none() && scanned.records > 0, unusable());
@@ -257,6 +286,6 @@ fn segment_name(first: u64) -> String {
     format!("{first:020}{SUFFIX}")
 }
 
-fn first_number(name: &str) -> Option<u64> {
+pub(super) fn first_number(name: &str) -> Option<u64> {
     name.strip_suffix(SUFFIX)?.parse().ok()
 }

@@ -1,7 +1,7 @@
 //! One backup run: copies committed frames, events and the newest snapshot from a logger over the network.
 
 use super::place::{self, Place};
-use super::segments::{SegmentWriter, first_header};
+use super::segments::{OtherLog, SegmentWriter, first_header};
 use super::{EVENTS, LOG, SNAPSHOTS};
 use anyhow::{Context, bail, ensure};
 use archive::{ClientError, EventStream, HistoryClient, SnapshotEntry, SnapshotStore};
@@ -75,12 +75,12 @@ pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyho
         }
     }
     offers.sort_by_key(|(_, offer)| Reverse(offer.committed.seq));
-    for (name, offer) in offers {
-        match backup.copy(&offer) {
+    for (name, offer) in &offers {
+        match backup.copy(offer) {
             Ok(()) => {
                 let damage = backup.frames.find_damage(turn)?.or(backup.events.find_damage(turn)?);
                 return Ok(Taken {
-                    logger: name.clone(),
+                    logger: (*name).clone(),
                     frames: (before, backup.frames.last().seq),
                     last_event: backup.events.last().seq,
                     snapshot: offer.snapshots.last().map(|last| last.seq),
@@ -94,6 +94,9 @@ pub fn take(configuration: &Configuration, to: &str, turn: Option<u64>) -> anyho
             }
             Err(error) => return Err(error),
         }
+    }
+    if backup.is_of_other_log(&offers.iter().map(|(_, offer)| offer).collect::<Vec<_>>())? {
+        return Err(OtherLog).with_context(|| to.to_owned());
     }
     bail!(
         "no logger has completed the backup; does the cluster run (`lockstep status`)? {}",
@@ -144,6 +147,14 @@ impl Offer {
     fn connect(&self) -> Result<HistoryClient, ClientError> {
         HistoryClient::connect(self.logger, CONNECT_TIMEOUT)
     }
+
+    /// Whether the logger's log contains the frame at this position, or begins right after it.
+    fn holds(&self, position: Position) -> Result<bool, ClientError> {
+        match self.connect()?.fetch_log(position, position) {
+            Err(ClientError::NotHeld { .. }) => Ok(false),
+            held => held.map(|_| true),
+        }
+    }
 }
 
 /// Reads the events `next..=last`, validates them and passes them to `each`.
@@ -182,6 +193,16 @@ struct Backup<'a> {
 }
 
 impl Backup<'_> {
+    /// Whether some loggers respond, and all of them lack both the first and the last frame of the backup. A
+    /// log that was merely cut short, by a restore or an accepted loss, still has the first frame.
+    fn is_of_other_log(&self, offers: &[&Offer]) -> anyhow::Result<bool> {
+        let lacks = |offer: &Offer, position| matches!(offer.holds(position), Ok(false));
+        if offers.is_empty() || !offers.iter().all(|offer| lacks(offer, self.frames.last())) {
+            return Ok(false);
+        }
+        Ok(self.frames.read_first()?.is_some_and(|first| offers.iter().all(|offer| lacks(offer, first))))
+    }
+
     /// Copies frames, events and the newest snapshot, in that order, so that an interrupted backup never has
     /// an event or snapshot without its frame.
     fn copy(&mut self, offer: &Offer) -> anyhow::Result<()> {
@@ -191,13 +212,10 @@ impl Backup<'_> {
     }
 
     fn copy_frames(&mut self, offer: &Offer) -> anyhow::Result<()> {
-        let holds = |position| match offer.connect()?.fetch_log(position, position) {
-            Err(ClientError::NotHeld { .. }) => Ok(false),
-            held => held.map(|_| true),
-        };
         let last = self.frames.last();
-        if !holds(last)? {
-            let base = offer.snapshots.iter().find(|snapshot| holds(snapshot.position).unwrap_or(false));
+        if !offer.holds(last)? {
+            let base =
+                offer.snapshots.iter().find(|snapshot| offer.holds(snapshot.position).unwrap_or(false));
             let Some(base) = base.filter(|_| self.frames.is_empty()) else {
                 bail!(Unsuitable(format!(
                     "its log does not hold frame {}, with which the backup ends. After a restore, an accepted loss or the removal of \

@@ -14,6 +14,7 @@ mod engines;
 mod hearing;
 mod instructions;
 mod loggers;
+mod new_log;
 mod quarantine;
 mod quorum_loss;
 mod rollback;
@@ -155,6 +156,8 @@ pub struct Supervisor {
     /// If this control log was created when the cluster was restored, the sequence number of the frame that
     /// marks the restore. The restored logs end with that frame.
     restored_at: Option<Seq>,
+    /// See [`Supervisor::set_may_begin_log`].
+    may_begin_log: bool,
     leader: Option<LeaderProgress>,
     /// The highest sequence number that a sequencer has reported as committed.
     committed: Seq,
@@ -213,6 +216,7 @@ impl Supervisor {
             hearing: None,
             acknowledged: BTreeMap::new(),
             restored_at: None,
+            may_begin_log: true,
             leader: None,
             committed: Seq(0),
             sequencer_detector: FailureDetector::new(timeouts.failover, MAX_SEQUENCER_FACTOR),

@@ -129,6 +129,8 @@ pub(crate) struct SimHost<W: Workload> {
 /// One run. The same plan makes the same run.
 pub struct Simulation<W: Workload> {
     pub(crate) plan: Plan,
+    /// See [`Simulation::set_may_begin_log`].
+    may_begin_log: bool,
     pub(crate) configuration: Rc<Configuration>,
     pub(crate) network: net::SharedNetwork,
     pub(crate) raft: SharedRaft,
@@ -250,6 +252,7 @@ impl<W: Workload> Simulation<W> {
             raft_next: Nanos(u64::MAX),
             stamped: BTreeMap::new(),
             cycles: 0,
+            may_begin_log: true,
             plan,
         };
         for at in 0..host_count {
@@ -298,6 +301,17 @@ impl<W: Workload> Simulation<W> {
             Some(Process::Supervisor(node)) => Some(node.core().control()),
             _ => None,
         })
+    }
+
+    /// Tells all supervisors, including those that start later, whether they may begin a new log. In a real
+    /// cluster, that is the verdict of their search for an earlier log's backup.
+    pub fn set_may_begin_log(&mut self, may_begin_log: bool) {
+        self.may_begin_log = may_begin_log;
+        for host in &mut self.hosts {
+            if let Some(Process::Supervisor(node)) = &mut host.process {
+                node.set_may_begin_log(may_begin_log);
+            }
+        }
     }
 
     /// Duty cycles of all threads so far.
@@ -450,6 +464,9 @@ impl<W: Workload> Simulation<W> {
             && configuration.log.durability == Durability::Synced
         {
             host.commit_thread = Some(CommitThread::new(node.delegate_acks(), network));
+        }
+        if let Process::Supervisor(node) = &mut process {
+            node.set_may_begin_log(self.may_begin_log);
         }
         trace::log(format_args!("starts, token {}", host.token));
         if let Some(disk) = &mut self.disks[at] {

@@ -87,8 +87,14 @@ impl Supervisor {
         })
     }
 
-    /// Carries out an operator's recovery order in two steps: records the order, then grants an epoch with
-    /// its loggers as voters once all of them are reachable.
+    /// The first step of a recovery: records the operator's order.
+    pub(super) fn record_recovery_order(&self, now: Nanos) -> Option<ControlRecord> {
+        let loggers = self.current_order(now)?.loggers.clone();
+        Some(ControlRecord::Recover { after: self.control.epoch(), loggers })
+    }
+
+    /// The second step of a recovery: grants an epoch with the order's loggers as voters, once all of them
+    /// are reachable.
     pub(super) fn recover(
         &self,
         now: Nanos,
@@ -97,9 +103,6 @@ impl Supervisor {
         nonce: u64,
     ) -> Option<ControlRecord> {
         let after = self.control.epoch();
-        if let Some(order) = self.current_order(now) {
-            return Some(ControlRecord::Recover { after, loggers: order.loggers.clone() });
-        }
         let accepted = self.control.recovery()?;
         let cold_start_voters: Vec<Voter> = accepted.iter().collect();
         let why = ChangeReason::ColdStart;

@@ -138,6 +138,14 @@ impl Supervisor {
             let grant = ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why };
             return (!self.is_deaf(now)).then_some(grant);
         }
+        if !voters.is_empty()
+            && let Some(order) = self.record_recovery_order(now)
+        {
+            return Some(order);
+        }
+        if !self.may_begin_log && self.is_about_to_begin_log(now) {
+            return None;
+        }
         if !voters.is_empty() {
             // There is no quorum. The missing voters may still return with their acknowledged frames, so
             // continue without them only if an operator accepts the loss.
@@ -151,7 +159,7 @@ impl Supervisor {
     /// loggers are reachable. Normally all are required, since any of them could have the most up-to-date
     /// log. After a restore from a backup, the restored log is known to be the most up to date, so a majority
     /// is enough if one of its members has that log.
-    fn first_voters(&self, now: Nanos) -> Option<Vec<Voter>> {
+    pub(super) fn first_voters(&self, now: Nanos) -> Option<Vec<Voter>> {
         let loggers = &self.roster.loggers;
         let present: Vec<_> = loggers.iter().filter_map(|node| self.present_logger(now, *node)).collect();
         let has_restored_log = self.restored_at.is_some_and(|last| {

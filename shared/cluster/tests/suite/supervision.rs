@@ -1241,3 +1241,41 @@ fn after_a_restore_a_majority_with_the_restored_log_begins_and_the_others_join_a
     bench.pass(20);
     assert_eq!((bench.next_voters(), bench.incarnation(8)), (vec![4, 7], 6));
 }
+
+#[test]
+fn a_new_control_log_needs_permission_to_begin_only_if_all_loggers_are_empty() {
+    for (last, is_held) in [(Position::GENESIS, true), (place(1, 1), false)] {
+        let mut bench = Bench::new();
+        bench.supervisor.set_may_begin_log(false);
+        bench.present(Role::Sequencer, 1, |_| {});
+        bench.present(Role::Logger, 4, |_| {});
+        bench.present(Role::Logger, 7, |_| {});
+        bench.present(Role::Logger, 8, |heartbeat| heartbeat.position = last);
+        bench.pass(10);
+        bench.admitted();
+        bench.pass(10);
+        assert_eq!(bench.supervisor.is_about_to_begin_log(Nanos(bench.now)), is_held);
+        assert_eq!(bench.grants().is_empty(), is_held);
+        bench.supervisor.set_may_begin_log(true);
+        bench.pass(10);
+        assert_eq!(bench.grants().len(), usize::from(is_held));
+    }
+}
+
+#[test]
+fn a_recovery_with_only_empty_loggers_needs_permission_to_begin_a_new_log() {
+    let mut bench = cluster_without_votes(&[4, 7, 8]);
+    bench.supervisor.set_may_begin_log(false);
+    for node in [4, 7, 8] {
+        bench.present(Role::Logger, node, |heartbeat| heartbeat.position = Position::GENESIS);
+    }
+    bench.pass(10);
+    let order = bench.supervisor.quorum_loss().unwrap().accept_loss();
+    bench.order_recovery(&order);
+    bench.pass(20 * FAILOVER);
+    assert_eq!(bench.grants(), []);
+    assert!(bench.supervisor.is_about_to_begin_log(Nanos(bench.now)));
+    bench.supervisor.set_may_begin_log(true);
+    bench.pass(10);
+    assert_eq!(bench.grants(), [(2, 6, ChangeReason::ColdStart)]);
+}

@@ -15,6 +15,7 @@ mod forgotten_ids;
 mod host_faults;
 mod large_commands;
 mod makers;
+mod new_log;
 mod placement;
 #[cfg(lockstep_planted)]
 mod planted;

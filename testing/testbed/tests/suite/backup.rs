@@ -100,6 +100,7 @@ fn a_restore_to_a_chosen_frame_wins_over_a_host_that_kept_the_later_history() {
     assert_eq!(hosts.place(3, "dropped", 5), dropped[..5]);
     let refused = hosts.try_console("backup --to copy").unwrap_err();
     assert!(refused.contains("make a new backup in an empty place"), "{refused}");
+    assert!(!refused.contains("another log"), "{refused}");
 }
 
 #[test]
@@ -187,6 +188,93 @@ fn the_leading_supervisor_takes_backups_and_notices_damage_and_its_successor_con
     assert!(highest(&hosts, "lockstep_backup_interval_seconds") > 0.0);
     flip(&hosts.files("copy/log", ".seg")[0], journal::HEADER_LEN as u64 + 20);
     wait::until("the damage is reported", || highest(&hosts, "lockstep_backup_damaged") == 1.0);
+}
+
+const SCHEDULE: &str = "[backup]\nto = \"copy\"\nevery = \"1s\"\n";
+const OTHER_LOG: &str = "lockstep_backup_of_other_log";
+
+/// Returns a stopped cluster that has lost all its data, and the orders that its backup `copy` holds.
+fn lost_cluster_with_backup(count: usize) -> (Hosts, Vec<String>) {
+    let mut hosts = Hosts::new(count, SCHEDULE);
+    hosts.start_all();
+    let orders = hosts.place(1, "kept", 1);
+    wait::until("the order is in the backup", || {
+        hosts.try_console("log dump copy/events").is_ok_and(|events| events.contains(&orders[0]))
+    });
+    lose_all_data(&mut hosts);
+    (hosts, orders)
+}
+
+/// Starts all hosts, and waits until every supervisor says that it begins no log.
+fn start_beside_backup(hosts: &mut Hosts, count: usize) {
+    (1..=count).for_each(|host| hosts.start(host));
+    for host in 1..=count {
+        wait::until("the backup is found", || {
+            assert!(!hosts.is_ready("gateway-1"), "an empty cluster serves clients");
+            hosts.metric(&format!("supervisor-{host}"), OTHER_LOG) == Some(1.0)
+        });
+    }
+    wait::until("the status shows both remedies", || {
+        let status = hosts.console("status --once");
+        status.contains("`lockstep restore --from") && status.contains("start afresh on purpose")
+    });
+    assert!(hosts.status()["leader"].is_null());
+}
+
+#[test]
+fn empty_hosts_begin_no_log_beside_a_backup_and_can_then_be_restored() {
+    let (mut hosts, orders) = lost_cluster_with_backup(3);
+    start_beside_backup(&mut hosts, 3);
+    hosts.stop_all();
+    hosts.console("restore --from copy --accept-loss --logger logger-2");
+    hosts.start_all();
+    assert_eq!(hosts.count_open(3, &orders), 1);
+    assert!((1..=3).all(|host| hosts.metric(&format!("supervisor-{host}"), OTHER_LOG) == Some(0.0)));
+}
+
+#[test]
+fn a_new_log_begins_once_the_backup_is_moved_away_and_pages_if_that_backup_returns() {
+    for is_renamed in [false, true] {
+        let (mut hosts, orders) = lost_cluster_with_backup(1);
+        // A second `init --secure` would give the cluster another name.
+        if is_renamed {
+            let text = std::fs::read_to_string(hosts.path("cluster.toml")).unwrap();
+            let before = text.lines().find(|line| line.starts_with("name = ")).unwrap();
+            let renamed = text.replacen(before, "name = \"renamed\"", 1);
+            std::fs::write(hosts.path("cluster.toml"), renamed).unwrap();
+        }
+        start_beside_backup(&mut hosts, 1);
+        std::fs::rename(hosts.path("copy"), hosts.path("earlier")).unwrap();
+        hosts.settle();
+        assert_eq!(hosts.count_open(1, &orders), 0);
+        assert_eq!(hosts.metric("supervisor-1", OTHER_LOG), Some(0.0));
+
+        // The storage with the earlier backup is mounted again.
+        hosts.stop_all();
+        std::fs::create_dir_all(hosts.path("copy")).unwrap();
+        std::fs::remove_dir_all(hosts.path("copy")).unwrap();
+        std::fs::rename(hosts.path("earlier"), hosts.path("copy")).unwrap();
+        let segments = hosts.files("copy/log", ".seg");
+        hosts.start_all();
+        wait::until("the other log is reported", || hosts.metric("supervisor-1", OTHER_LOG) == Some(1.0));
+        assert_eq!(hosts.files("copy/log", ".seg"), segments, "the earlier backup is left alone");
+    }
+}
+
+#[test]
+fn a_new_log_begins_a_minute_after_its_backups_destination_was_first_unreachable() {
+    let (mut hosts, _) = lost_cluster_with_backup(1);
+    std::fs::rename(hosts.path("copy"), hosts.path("earlier")).unwrap();
+    std::fs::write(hosts.path("copy"), "not a directory").unwrap();
+    let clock = node::Clock::start();
+    let began = clock.now();
+    hosts.start(1);
+    hosts.wait_for_log(1, "cannot see whether backup.to holds an earlier log");
+    hosts.console("status --until settled --patience 180");
+    assert!(clock.now().since(began) >= wire::Nanos::from_millis(60_000));
+    std::fs::remove_file(hosts.path("copy")).unwrap();
+    std::os::unix::fs::symlink("earlier", hosts.path("copy")).unwrap();
+    wait::until("the other log is reported", || hosts.metric("supervisor-1", OTHER_LOG) == Some(1.0));
 }
 
 #[test]

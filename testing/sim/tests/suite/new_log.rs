@@ -1,0 +1,32 @@
+//! The backup of an earlier log keeps empty loggers from beginning a new one, and holds up nothing else.
+
+use sim::Simulation;
+use sim::plan::Plan;
+use wire::Nanos;
+
+const RUNS: u64 = 12;
+
+/// Runs for up to a minute of virtual time, and returns whether `condition` came true.
+fn reaches(simulation: &mut Simulation, condition: impl Fn(&Simulation) -> bool) -> bool {
+    (0..6_000).any(|_| {
+        simulation.run_until(simulation.now().saturating_add(Nanos::from_millis(10))).expect("no violation");
+        condition(simulation)
+    })
+}
+
+#[test]
+fn no_fault_lets_a_new_log_begin_before_it_is_allowed() {
+    for seed in 0..RUNS {
+        let plan = Plan::of(seed);
+        let faults_end = plan.fault_period;
+        let mut simulation = Simulation::new(plan);
+        simulation.set_may_begin_log(false);
+        let has_epoch = |simulation: &Simulation| {
+            simulation.decisions().is_some_and(|decisions| decisions.highest_grant().is_some())
+        };
+        reaches(&mut simulation, |simulation| has_epoch(simulation) || simulation.now() > faults_end);
+        assert!(!has_epoch(&simulation) && simulation.reports() == 0, "seed {seed}");
+        simulation.set_may_begin_log(true);
+        assert!(reaches(&mut simulation, |simulation| simulation.reports() > 0), "seed {seed}");
+    }
+}

@@ -74,6 +74,16 @@ impl CredentialStore {
         self.hashes.len()
     }
 
+    /// Number of CompIDs that were added or removed since `before`, or whose password hash differs.
+    #[must_use]
+    pub fn count_changes(&self, before: &Self) -> usize {
+        let is_new = |(comp_id, hash): &&(String, PasswordHashString)| {
+            !before.find(comp_id.as_bytes()).is_ok_and(|at| before.hashes[at].1 == *hash)
+        };
+        let removed = before.hashes.iter().filter(|(comp_id, _)| !self.knows(comp_id));
+        self.hashes.iter().filter(is_new).count() + removed.count()
+    }
+
     /// Whether this CompID can log on.
     #[must_use]
     pub fn knows(&self, comp_id: &str) -> bool {
@@ -205,6 +215,16 @@ mod tests {
             username: username.map(|name| Secret::new(name.as_bytes())),
             password: Secret::new(password.as_bytes()),
         }
+    }
+
+    #[test]
+    fn added_removed_and_replaced_passwords_count_as_changes_and_comments_do_not() {
+        let [one, other, second] =
+            [("CLIENT1", "one secret"), ("CLIENT1", "other secret"), ("CLIENT2", "one secret")]
+                .map(|(comp_id, password)| line(comp_id, &Secret::new(password.as_bytes()), CHEAP).unwrap());
+        let changes = |text: &str| parse(text).unwrap().count_changes(&parse(&one).unwrap());
+        assert_eq!(changes(&format!("# ours\n{one}")), 0);
+        assert_eq!([changes(&other), changes(&format!("{one}{second}")), changes(&second)], [1, 1, 2]);
     }
 
     #[test]

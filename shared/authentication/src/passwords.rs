@@ -134,7 +134,9 @@ impl WatchedCredentials {
         node::health::current().set_reload_failing("credentials", loaded.is_err());
         match loaded {
             Ok(credentials) => {
-                tracing::info!(file = %self.path.display(), sessions = credentials.count(), "the credentials were read again");
+                let changed = credentials.count_changes(&self.credentials);
+                let outcome = if changed == 0 { "nothing has changed" } else { "they have changed" };
+                tracing::info!(file = %self.path.display(), sessions = credentials.count(), changed, "the credentials were read again: {outcome}");
                 self.credentials = credentials;
             }
             Err(error) => tracing::error!("{error}; the credentials that were read before stay in force"),

@@ -81,8 +81,13 @@ impl LiveOperators {
             // operators left, no one can provide them.
             read.two = OperatorPermission::ALL.to_vec();
         }
-        if read != *current {
-            tracing::warn!(operators = read.entries.len(), two = ?read.two, "the operators were read again");
+        if read == *current {
+            tracing::info!(
+                operators = read.entries.len(),
+                "the configuration has the same operators as before: nothing has changed"
+            );
+        } else {
+            tracing::warn!(operators = read.entries.len(), two = ?read.two, "the operators were read again: they have changed");
             if let Some(shortage) = read.shortage() {
                 tracing::error!("{shortage}");
             }

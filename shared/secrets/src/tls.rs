@@ -13,7 +13,24 @@ use std::sync::{Arc, PoisonError, RwLock, Weak};
 /// The certificate, key and client authorities that a server presents to new connections. They are read again
 /// when the files change; open connections keep the configuration that they began with.
 #[derive(Clone, Debug)]
-pub struct TlsIdentity(Arc<RwLock<Arc<ServerConfig>>>);
+pub struct TlsIdentity(Arc<RwLock<Loaded>>);
+
+/// One version of a server's TLS files.
+#[derive(Debug)]
+struct Loaded {
+    config: Arc<ServerConfig>,
+    /// The server's certificate chain and the client authorities, kept to tell whether a reload changes
+    /// anything. The key cannot change without the certificate.
+    certificates: Vec<CertificateDer<'static>>,
+}
+
+impl Loaded {
+    fn read(files: &Tls) -> anyhow::Result<Self> {
+        let mut all = certificates(&files.certificate)?;
+        all.extend(files.client_ca.as_deref().map(certificates).transpose()?.into_iter().flatten());
+        Ok(Self { config: server_config(files)?, certificates: all })
+    }
+}
 
 impl TlsIdentity {
     /// Reads the files, and starts a thread that reads them again when they change.
@@ -47,18 +64,21 @@ impl TlsIdentity {
     /// # Errors
     /// A file is unreadable or invalid.
     pub fn read(files: &Tls) -> anyhow::Result<Self> {
-        Ok(Self(Arc::new(RwLock::new(server_config(files)?))))
+        Ok(Self(Arc::new(RwLock::new(Loaded::read(files)?))))
     }
 
     /// Reloads the files. If they are invalid, for example because an operator has replaced the certificate
     /// but not yet the key, the current configuration stays in effect.
     pub fn reload(&self, files: &Tls) {
-        let loaded = server_config(files);
+        let loaded = Loaded::read(files);
         node::health::current().set_reload_failing("certificates", loaded.is_err());
         match loaded {
-            Ok(config) => {
-                *self.0.write().unwrap_or_else(PoisonError::into_inner) = config;
-                tracing::info!(file = %files.certificate.display(), "the certificates were read again: they apply to new connections");
+            Ok(loaded) => {
+                let mut current = self.0.write().unwrap_or_else(PoisonError::into_inner);
+                let changed = loaded.certificates != current.certificates;
+                *current = loaded;
+                drop(current);
+                tracing::info!(file = %files.certificate.display(), changed, "the certificates were read again: they apply to new connections");
             }
             Err(error) => tracing::error!("{error:#}; the certificates that were read before stay in force"),
         }
@@ -67,7 +87,7 @@ impl TlsIdentity {
     /// The configuration for a new connection.
     #[must_use]
     pub fn current(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.0.read().unwrap_or_else(PoisonError::into_inner).config)
     }
 }
 

@@ -5,7 +5,7 @@ use cluster::Schema;
 use cluster::text::Utc;
 use launcher::metrics::OrderLatency;
 use launcher::stdout;
-use node::{Clock, Configuration, Shutdown, console_name};
+use node::{Clock, Configuration, NodeEntry, Shutdown, console_name};
 use serde_json::{Value, json};
 use std::io::{IsTerminal, Write};
 use std::net::Ipv4Addr;
@@ -88,18 +88,30 @@ pub struct StatusArgs {
     /// Seconds that `--until` waits.
     #[arg(long, default_value_t = 30, requires = "until")]
     patience: u64,
+    /// Hosts that `--until settled` does not wait for, as in host-4,host-5: those that are configured, but
+    /// have not been started yet.
+    #[arg(long, value_name = "PROCESSES", value_delimiter = ',', requires = "until")]
+    without: Vec<String>,
 }
 
 impl StatusArgs {
     /// Prints the status.
     pub fn run(&self, schema: &'static dyn Schema) -> anyhow::Result<()> {
-        let &Self { ref config, interface, once, json, network, until, patience } = self;
+        let &Self { ref config, interface, once, json, network, until, patience, ref without } = self;
         let format = if network && !json { OutputFormat::Network } else { OutputFormat::of(json) };
         match until {
-            Some(until) => status_until(schema, config, interface, until, patience, format),
+            Some(until) => status_until(schema, config, interface, until, without, patience, format),
             None => status(schema, config, interface, once || json || network, format),
         }
     }
+}
+
+/// Loads the configuration, and keeps resolving its host names. A host may get its name or a new address
+/// while the console waits for it, as a container does.
+fn load_for_watching(schema: &'static dyn Schema, path: &Path) -> anyhow::Result<Configuration> {
+    let configuration = Configuration::load_for(schema, path)?;
+    configuration.follow_names(&[])?;
+    Ok(configuration)
 }
 
 fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
@@ -117,7 +129,7 @@ fn status(
     once: bool,
     format: OutputFormat,
 ) -> anyhow::Result<()> {
-    let configuration = Configuration::load_for(schema, config)?;
+    let configuration = load_for_watching(schema, config)?;
     let mut board = StatusBoard::open(&configuration, interface)?;
     let clock = Clock::start();
     let update = |board: &mut StatusBoard| {
@@ -140,15 +152,21 @@ fn status_until(
     config: &Path,
     interface: Option<Ipv4Addr>,
     until: TargetState,
+    without: &[String],
     patience: u64,
     format: OutputFormat,
 ) -> anyhow::Result<()> {
-    let configuration = Configuration::load_for(schema, config)?;
+    let configuration = load_for_watching(schema, config)?;
+    let is_settled = matches!(until, TargetState::Settled);
+    anyhow::ensure!(is_settled || without.is_empty(), "--without needs --until settled");
+    // An unknown name is accepted, because a changed configuration may not have reached this host yet.
+    let is_ignored = |node: &&NodeEntry| without.iter().any(|name| name == configuration.process_name(node));
+    let mut settling =
+        Settling::without(configuration.nodes.iter().filter(is_ignored).map(|node| node.id).collect());
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
     let mut board = StatusBoard::open(&configuration, interface)?;
     let clock = Clock::start();
     let deadline = clock.now().saturating_add(Nanos(patience.saturating_mul(Nanos::SECOND.0)));
-    let mut settling = Settling::default();
     let mut report_at = clock.now().saturating_add(PROGRESS_INTERVAL);
     loop {
         board.poll(clock.now())?;
@@ -160,7 +178,7 @@ fn status_until(
             TargetState::Settled => settling.missing(&board),
         };
         if missing.is_empty() {
-            let is_named = format == OutputFormat::Table && matches!(until, TargetState::Settled);
+            let is_named = format == OutputFormat::Table && is_settled;
             let result = if is_named { "the cluster has settled" } else { "" };
             writeln!(stdout(), "{}{result}", format.render(&board, clock.now()))?;
             return Ok(());
@@ -225,7 +243,7 @@ pub struct EventsArgs {
 /// event as it happens.
 pub fn events(schema: &'static dyn Schema, args: &EventsArgs) -> anyhow::Result<()> {
     let shutdown = Shutdown::on_signals().context("cannot listen for signals")?;
-    let mut monitor = ClusterMonitor::open(Configuration::load_for(schema, &args.config)?, args.interface)?;
+    let mut monitor = ClusterMonitor::open(load_for_watching(schema, &args.config)?, args.interface)?;
     let mut detector = EventDetector::default();
     let seconds = args.seconds.unwrap_or(u64::MAX);
     let until = monitor.now().saturating_add(Nanos(seconds.saturating_mul(Nanos::SECOND.0)));

@@ -24,6 +24,8 @@ const SUPPLEMENT_TIMEOUT: Nanos = Nanos::SECOND;
 /// The positions to reach are fixed near the beginning, so the wait ends under load too.
 #[derive(Clone, Debug, Default)]
 pub struct Settling {
+    /// The configured nodes that are not waited for.
+    ignored: BTreeSet<NodeId>,
     /// How many status reports each node had sent when the wait began, used to recognize newer ones. The
     /// counts are taken again once the commands in flight have been sequenced.
     counts: Option<BTreeMap<NodeId, u64>>,
@@ -44,6 +46,12 @@ pub struct Settling {
 type Fresh<'a> = BTreeMap<NodeId, (&'a Status, Nanos)>;
 
 impl Settling {
+    /// Waits for all configured nodes except `ignored`, such as those of hosts that are about to be added.
+    #[must_use]
+    pub fn without(ignored: BTreeSet<NodeId>) -> Self {
+        Self { ignored, ..Self::default() }
+    }
+
     /// Describes the conditions that are still unmet, or returns an empty list once the cluster has settled.
     /// Poll `board` before each call.
     pub fn missing(&mut self, board: &StatusBoard) -> Vec<String> {
@@ -71,7 +79,7 @@ impl Settling {
         };
         self.target_event = self.target_event.or_else(|| fresh.values().find_map(has_executed));
         let mut missing = Vec::new();
-        for node in &board.configuration.nodes {
+        for node in board.configuration.nodes.iter().filter(|node| !self.ignored.contains(&node.id)) {
             let lacks = match fresh.get(&node.id) {
                 None => Some("has not reported since".to_owned()),
                 Some((status, _))
@@ -99,7 +107,8 @@ impl Settling {
         if let Some(Disputes { number, open: Some(_), .. }) = board.disputes() {
             missing.push(format!("the engines differ, and dispute {number} is not decided"));
         }
-        let several = board.configuration.nodes_of(Role::Engine).nth(1).is_some();
+        let engines = board.configuration.nodes_of(Role::Engine);
+        let several = engines.filter(|engine| !self.ignored.contains(&engine.id)).nth(1).is_some();
         if several && board.agreed().is_none_or(|agreed| agreed.seq < target) {
             missing.push(format!("the engines' digests are not compared at {target} yet"));
         }
@@ -125,8 +134,9 @@ impl Settling {
         let idle =
             |(status, _): &&(&Status, Nanos)| matches!(status.detail, Detail::Gateway { in_flight: 0, .. });
         self.idle_gateways.extend(fresh.values().filter(idle).map(|(status, _)| status.node));
-        let busy =
-            board.configuration.nodes_of(Role::Gateway).filter(|node| !self.idle_gateways.contains(&node.id));
+        let gateways = board.configuration.nodes_of(Role::Gateway);
+        let busy = gateways
+            .filter(|node| !self.idle_gateways.contains(&node.id) && !self.ignored.contains(&node.id));
         busy.map(|node| format!("{}: may have commands in flight", node.name)).collect()
     }
 
@@ -323,6 +333,23 @@ mod tests {
         assert_eq!(cluster.missing(), format!("{}: is at 15 of 20", logger.name));
         cluster.report_one(logger.id, 20, status.detail);
         assert_eq!(cluster.missing(), "");
+    }
+
+    #[test]
+    fn an_ignored_node_is_not_waited_for() {
+        let mut cluster = Cluster::new();
+        let absent = cluster.board.configuration.nodes_of(Role::Gateway).next().unwrap().id;
+        let mut settles = |settling| {
+            cluster.settling = settling;
+            (0..30).any(|_| {
+                cluster.report(10, 0);
+                cluster.attest(10);
+                cluster.board.nodes.remove(&absent);
+                cluster.missing().is_empty()
+            })
+        };
+        assert!(!settles(Settling::default()));
+        assert!(settles(Settling::without([absent].into())));
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! Names of hosts that disappear, or get another address.
 
 use crate::support::hosts::Hosts;
+use std::io::{BufRead as _, BufReader};
+use std::process::Stdio;
 
 #[test]
 fn a_dead_hosts_name_is_not_needed_and_its_new_address_is_followed() {
@@ -35,4 +37,18 @@ fn a_process_without_its_own_name_ends_so_that_it_is_started_again() {
     assert!(hosts.log(1).contains("host-1.test"));
     hosts.set_address(1, "127.0.0.1");
     hosts.start_all();
+}
+
+#[test]
+fn a_console_that_waits_finds_a_host_whose_name_appears_later() {
+    let mut hosts = Hosts::new(1, "[network]\ntransport = \"unicast\"\n");
+    hosts.set_address(1, "");
+    let mut console = hosts.command(0);
+    console.args(["status", "--until", "settled", "--patience", "100"]);
+    let mut console = console.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut errors = BufReader::new(console.stderr.take().unwrap()).lines();
+    assert!(errors.any(|line| line.unwrap().starts_with("waiting: ")));
+    hosts.set_address(1, "127.0.0.1");
+    hosts.start(1);
+    assert!(console.wait().unwrap().success(), "{:?}", errors.last());
 }

@@ -9,13 +9,18 @@ x-host: &host
   security_opt: ["no-new-privileges:true"]
   # A logger syncs its log before it exits.
   stop_grace_period: 60s
-  ulimits:
-    nofile: 262144
+  # `backup` and `balance` pass snapshots through here.
+  tmpfs: ["/tmp:mode=1777"]
+  # With your group, the hosts can read ./config, and the files that you later put there.
+  group_add: ["${LOCKSTEP_GID:?run ./init first}"]
 
-# ./init writes these.
-x-configuration: &configuration ./cluster.toml:/etc/lockstep/cluster.toml:ro
-x-key: &key ./cluster.key:/etc/lockstep/cluster.key:ro
-x-credentials: &credentials ./cluster.credentials:/etc/lockstep/cluster.credentials:ro
+# Mount the directory, not its files: a container would keep the old version of a mounted file that an editor replaces.
+x-config: &config
+  type: bind
+  source: ./config
+  target: /etc/lockstep
+  read_only: true
+  bind: {create_host_path: false}
 
 services:
   host-1:
@@ -26,7 +31,7 @@ services:
       default:
         aliases: [host-1.lockstep]
     ports: ["127.0.0.1:9878:9878"]
-    volumes: [*configuration, *key, *credentials, "host-1:/var/lib/lockstep"]
+    volumes: [*config, "host-1:/var/lib/lockstep"]
 
   host-2:
     <<: *host
@@ -36,7 +41,7 @@ services:
       default:
         aliases: [host-2.lockstep]
     ports: ["127.0.0.1:9879:9878"]
-    volumes: [*configuration, *key, *credentials, "host-2:/var/lib/lockstep"]
+    volumes: [*config, "host-2:/var/lib/lockstep"]
 
   host-3:
     <<: *host
@@ -46,22 +51,29 @@ services:
       default:
         aliases: [host-3.lockstep]
     ports: ["127.0.0.1:9880:9878"]
-    volumes: [*configuration, *key, *credentials, "host-3:/var/lib/lockstep"]
+    volumes: [*config, "host-3:/var/lib/lockstep"]
 
   # Commands that need this directory, with the operator's key and the passwords.
   console:
     <<: *host
     profiles: [console]
     restart: "no"
-    working_dir: /etc/lockstep
-    volumes: [".:/etc/lockstep"]
+    user: "${LOCKSTEP_UID:?run ./init first}:${LOCKSTEP_GID:?run ./init first}"
+    environment:
+      LOCKSTEP_CONFIG: /work/config/cluster.toml
+    working_dir: /work
+    volumes: [".:/work"]
 
   prometheus:
     image: prom/prometheus:v3.5.0
     restart: unless-stopped
     ports: ["127.0.0.1:9090:9090"]
     volumes:
-      - ./prometheus.yml:/etc/prometheus/prometheus.yml:ro
+      - type: bind
+        source: ./prometheus.yml
+        target: /etc/prometheus/prometheus.yml
+        read_only: true
+        bind: {create_host_path: false}
       - ../prometheus/lockstep.rules.yml:/etc/prometheus/lockstep.rules.yml:ro
       - ../prometheus/payments.rules.yml:/etc/prometheus/payments.rules.yml:ro
       - prometheus:/prometheus

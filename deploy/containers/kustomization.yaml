@@ -7,10 +7,12 @@ resources:
   - kubernetes/services.yaml
   - kubernetes/hosts.yaml
   - kubernetes/network-policy.yaml
-# Its name ends with a hash of the file, so a changed file restarts the hosts one at a time.
+# The name has no hash of the file, so that a change, such as a removed operator, reaches the running pods.
 configMapGenerator:
   - name: cluster
-    files: [cluster.toml]
+    files: [config/cluster.toml]
+    options:
+      disableNameSuffixHash: true
 images:
   - name: lockstep
     newName: lockstep # your registry, as in registry.example.com/lockstep

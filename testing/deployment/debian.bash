@@ -26,16 +26,3 @@ run_block() {
     done < <(grep -o 'host-[0-9]' <<< "$where")
     for job in "${jobs[@]}"; do wait "$job"; done
 }
-
-# follow GUIDE HEADING: runs the shell blocks of that section. `edits` holds a sed script that changes them first.
-follow() {
-    step "$1: $2"
-    local blocks block
-    mapfile -d '' blocks < <(awk -v heading="## $2" '
-        /^## / { inside = $0 == heading }
-        /^ *```$/ { if (open) printf "%c", 0; open = 0 }
-        open { sub(/^ +/, ""); print }
-        inside && /^ *```sh$/ { open = 1 }' "$repository/docs/guides/$1" | sed -z "${edits:-}")
-    ((${#blocks[@]})) || fail "$1 has no commands under \"$2\""
-    for block in "${blocks[@]}"; do run_block "$block"; done
-}

@@ -10,8 +10,11 @@ spec:
     start: 1
   # A new cluster needs all of its hosts before any is ready.
   podManagementPolicy: Parallel
-  # During an update, the next pod is restarted once this one has been ready for so long.
-  minReadySeconds: 30
+  # A rolling update ignores the disruption budget, and could stop a second host while one is down. Use ./rollout instead.
+  updateStrategy:
+    type: OnDelete
+    # Clears the default that the API server has stored for a StatefulSet of release 0.4.0.
+    rollingUpdate: null
   selector:
     matchLabels:
       app.kubernetes.io/name: lockstep

@@ -1,5 +1,4 @@
-# Restores one host's volume while the pods are gone: docs/guides/containers.md. It is not part of the kustomization.
-# Replace NUMBER by that of the host, and set the image and --from.
+# The Job that restores one host's volume. The script ./restore fills in the words in capitals. It is not part of the kustomization.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -11,10 +10,26 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: lockstep-console
+        app.kubernetes.io/component: restore
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
       enableServiceLinks: false
+      # A new volume is bound to the node or zone of its first pod, so these pods must spread as the hosts do.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: restore
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: topology.kubernetes.io/zone
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/component: restore
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -25,8 +40,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: restore
-          image: lockstep:0.4.0
-          args: [restore, --from, s3://bucket/venue, --logger, logger-NUMBER, --accept-loss, --interface, $(POD_ADDRESS)]
+          image: IMAGE
+          args:
+            - restore
+            - --logger=logger-NUMBER
+            - --interface=$(POD_ADDRESS)
+            - ARGUMENTS
           env:
             - name: POD_ADDRESS
               valueFrom:
@@ -57,7 +76,7 @@ spec:
             defaultMode: 0440
             sources:
               - configMap:
-                  name: restore
+                  name: cluster
               - secret:
                   name: cluster
                   optional: true

@@ -6,7 +6,8 @@ mod passwords;
 use anyhow::{Context, ensure};
 use cluster_console::init::secure::{Secrets, SecureArgs, share_with_directory_group};
 use cluster_console::init::{
-    DATA_DIRECTORY, Layout, LayoutArgs, count, create, ports, prometheus, start_command,
+    DATA_DIRECTORY, Layout, LayoutArgs, count, create, next_steps_in_container, ports, prometheus,
+    start_command,
 };
 use launcher::{ApiKey, Shape, Transport, stdout};
 use node::Configuration;
@@ -100,6 +101,9 @@ pub(crate) fn init(args: &InitArgs) -> anyhow::Result<()> {
         writeln!(out, "start them with: lockstep up{option}")?;
     } else {
         writeln!(out, "{}", prometheus::write(&configuration, None)?)?;
+        if let Some(next_steps) = next_steps_in_container() {
+            return Ok(writeln!(out, "{next_steps}")?);
+        }
         writeln!(out, "copy {file} to /etc/lockstep/cluster.toml on every host, and start there:")?;
         // A standalone web node is an extra process at the end of the list, and runs on the first host. So
         // append the first host again when pairing processes with hosts.

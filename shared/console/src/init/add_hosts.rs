@@ -3,7 +3,7 @@
 
 use super::nodes::{nodes_of_host, write_process};
 use super::ports::PortChooser;
-use super::{certificates, clients_key, parse_host, prometheus, start_command};
+use super::{certificates, clients_key, next_steps_in_container, parse_host, prometheus, start_command};
 use anyhow::{Context, ensure};
 use cluster::Schema;
 use launcher::{host_name, stdout};
@@ -78,6 +78,9 @@ pub fn add_hosts(before: &Configuration, hosts: &[String]) -> anyhow::Result<()>
     writeln!(out, "{}", prometheus::write(&after, Some(before))?)?;
     if has_only_tls {
         writeln!(out, "{}", certificates::extend(&after)?)?;
+    }
+    if let Some(next_steps) = next_steps_in_container() {
+        return Ok(writeln!(out, "{next_steps}")?);
     }
     writeln!(out, "copy {file} to every host, restart the running processes one at a time, and then start:")?;
     for (number, host) in new {

@@ -112,6 +112,13 @@ pub fn count(number: usize, one: &str) -> String {
     format!("{number} {one}{}", if number == 1 { "" } else { plural })
 }
 
+/// What `init` and `add-hosts` print instead of commands for systemd, if they run in the container image.
+/// The image sets `LOCKSTEP_IN_CONTAINER`.
+#[must_use]
+pub fn next_steps_in_container() -> Option<&'static str> {
+    std::env::var_os("LOCKSTEP_IN_CONTAINER").map(|_| "docs/guides/containers.md says how to start the hosts")
+}
+
 /// The command that starts a process on its host.
 #[must_use]
 pub fn start_command(configuration: &Configuration, process: &str) -> String {

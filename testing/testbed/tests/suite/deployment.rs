@@ -53,8 +53,18 @@ fn a_healthy_majority_trades_on_a_network_that_fails_in_part_and_the_operator_is
 }
 
 #[test]
-fn the_files_for_containers_are_valid_and_their_hosts_come_back_with_new_addresses() {
-    deploy("containers");
+fn the_guide_to_compose_works_under_docker_with_a_failover_a_revoked_operator_and_a_changed_password() {
+    deploy("compose");
+}
+
+#[test]
+fn a_compose_installation_of_the_last_release_is_upgraded_to_the_image_of_the_tarball() {
+    deploy("compose upgrade");
+}
+
+#[test]
+fn a_kubernetes_api_server_accepts_the_manifests_and_their_upgrade() {
+    run("testing/deployment/manifests", "the API server accepts the manifests");
 }
 
 #[test]

@@ -5,6 +5,11 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      long:
+        description: Whether to add the long random runs and the repetitions
+        type: boolean
+        default: false
 
 permissions:
   contents: read
@@ -12,7 +17,7 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     # .ci/run installs Debian's packages, and its tests make network namespaces and mount file systems.
     container:
       image: rust:1.95-bookworm
@@ -32,6 +37,8 @@ jobs:
           rustup component add clippy rustfmt
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+      - run: LOCKSTEP_TEST_NO_SKIPS=1 scripts/test long
+        if: inputs.long
 
   oldest-rust:
     runs-on: ubuntu-24.04

@@ -10,6 +10,8 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/ci.yml
+    with:
+      long: true
 
   packages:
     runs-on: ubuntu-24.04
@@ -36,7 +38,7 @@ jobs:
   release:
     needs: [test, packages]
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 60
     permissions:
       contents: write
     steps:
@@ -45,13 +47,22 @@ jobs:
         with:
           name: packages
           path: target/package
-      - name: Build the image
+      - name: Build the image from the tarball, which has the same program as the .deb
         run: |
           version=${GITHUB_REF_NAME#v}
-          docker build -f deploy/containers/Dockerfile --build-arg "LOCKSTEP_COMMIT=${GITHUB_SHA:0:8}" -t "lockstep:$version" .
+          mkdir target/unpacked
+          tar -C target/unpacked --strip-components 1 -xzf target/package/lockstep-"$version"-*.tar.gz
+          docker build -f target/unpacked/deploy/containers/Dockerfile -t "lockstep:$version" target/unpacked
+          docker cp "$(docker create "lockstep:$version"):/usr/bin/lockstep" - | tar -xO | cmp - target/unpacked/bin/lockstep
           cd target/package
           docker save --output "lockstep-$version-image.tar" "lockstep:$version"
           sha256sum "lockstep-$version-image.tar" >> SHA256SUMS
+      - name: Follow the guides with that program and that image
+        run: |
+          sudo apt-get update && sudo apt-get install -y --no-install-recommends jq nftables prometheus
+          tested=(LOCKSTEP_BINARIES=target/unpacked/bin LOCKSTEP_IMAGE="target/package/lockstep-${GITHUB_REF_NAME#v}-image.tar")
+          sudo "${tested[@]}" testing/deployment/package
+          sudo "${tested[@]}" testing/deployment/compose
       - name: Draft the release
         env:
           GH_TOKEN: ${{ github.token }}

@@ -188,7 +188,9 @@ fn resolve(words: &[String]) -> Option<(Program, Vec<String>)> {
         }
         // The name of a crate, which the script looks up.
         "scripts/test"
-            if second.is_some_and(|word| !["changed", "cores", "planted", "slow"].contains(&word)) =>
+            if second.is_some_and(|word| {
+                !["changed", "cores", "long", "planted", "slow", "system"].contains(&word)
+            }) =>
         {
             None
         }

@@ -3,8 +3,8 @@
 //!
 //! The writer publishes the last record that it has appended. One sync covers everything appended before it
 //! started, and then raises the sync watermark. Each truncation starts a new *generation*, and a sync or seal
-//! that began in an earlier one is discarded. The watermark thus never covers a replacement record that is
-//! not yet on disk.
+//! that began in an earlier one is discarded. No sync begins during a truncation. The watermark thus never
+//! covers a replacement record that is not yet on disk.
 
 use crate::error::{JournalError, io_at};
 use crate::files::{Lock, SpareSegment, file_id, is_full_disk, segment_path, sync_dir};
@@ -303,14 +303,16 @@ impl Syncer {
         Self { shared, batch: Vec::with_capacity(4), archive_limit: None, hashing: None }
     }
 
-    /// Whether any appended records have not been synced yet.
+    /// Whether any appended records wait for [`Syncer::sync_once`]. None do during a truncation, so that a
+    /// loop on this condition does not spin meanwhile.
     #[must_use]
     pub fn is_behind(&self) -> bool {
         self.shared.appended.load(Ordering::Acquire) > self.shared.synced()
+            && !self.shared.state().is_truncating
     }
 
     /// Syncs all records appended before this call, with one `fdatasync` per segment written since the last
-    /// call. Returns the sequence number of the last synced record.
+    /// call. Returns the sequence number of the last synced record. During a truncation, it syncs nothing.
     ///
     /// A failure is permanent, because the kernel may have dropped the data that it could not write. Every
     /// later sync and append returns the same error.
@@ -320,8 +322,10 @@ impl Syncer {
         let (target, generation, renames, renames_synced) = {
             let state = shared.state();
             let target = shared.appended.load(Ordering::Acquire);
-            if target == shared.synced() && state.renames == state.renames_synced {
-                return Ok(target);
+            // During a truncation, `appended` and `unsynced` may still describe the removed records. The
+            // truncation itself syncs the records that remain.
+            if state.is_truncating || target == shared.synced() && state.renames == state.renames_synced {
+                return Ok(shared.synced());
             }
             self.batch.clear();
             self.batch.extend(state.unsynced.iter().cloned());
@@ -569,5 +573,47 @@ impl Syncer {
         }
         self.shared.put_spare(self.shared.make_spare()?);
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
+    use crate::{Journal, Options, Stream};
+    use wire::command::Tick;
+    use wire::frame::{self, Origin};
+    use wire::{Epoch, Incarnation, MAX_FRAME_LEN, Nanos, NodeId, SourceSeq};
+
+    fn append_tick(journal: &mut Journal) {
+        let mut bytes = [0; MAX_FRAME_LEN];
+        let origin = Origin {
+            source: NodeId(1),
+            incarnation: Incarnation(0),
+            source_seq: SourceSeq(0),
+            received: Nanos(0),
+        };
+        let length = frame::write(&mut bytes, origin, &Tick {});
+        frame::stamp(&mut bytes[..length], journal.last_position(), Epoch(1), Nanos(1));
+        journal.append(&bytes[..length]).unwrap();
+    }
+
+    #[test]
+    fn a_sync_during_a_truncation_does_not_count_the_removed_records() {
+        let dir = tempfile::tempdir().unwrap();
+        let options =
+            Options { cluster: 1, stream: Stream::Frames, segment_len: 4096, create: true, power_cut: false };
+        let (mut journal, _) = Journal::open(dir.path(), &options, &mut |_| {}).unwrap();
+        (0..3).for_each(|_| append_tick(&mut journal));
+        let (mut syncer, observer) = (journal.syncer(), journal.syncer());
+        std::thread::scope(|scope| {
+            // Holding the seal file stops the truncation after its first step.
+            let _seals = observer.shared.seals();
+            scope.spawn(|| journal.truncate_after(1).unwrap());
+            testing::wait::until("the truncation has begun", || observer.shared.state().is_truncating);
+            assert_eq!((syncer.is_behind(), syncer.sync_once().unwrap()), (false, 0));
+        });
+        append_tick(&mut journal);
+        assert_eq!(journal.synced(), 1);
+        assert_eq!(syncer.sync_once().unwrap(), 2);
     }
 }

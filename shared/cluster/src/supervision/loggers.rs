@@ -21,7 +21,9 @@ impl Supervisor {
             let issued =
                 self.control.issued_incarnation(node).is_some_and(|issued| issued.token == heartbeat.token);
             let is_void = || {
-                self.is_outdated(now, node, heartbeat) || self.has_rolled_back(node) || self.is_foreign(node)
+                self.is_outdated(now, node, heartbeat)
+                    || self.has_rolled_back(node)
+                    || self.is_foreign(node, heartbeat.incarnation)
             };
             let wanted = !issued && (heartbeat.incarnation == Incarnation(0) || logger && is_void());
             let above = if logger { heartbeat.incarnation } else { self.used_incarnation(now, node)? };
@@ -70,14 +72,14 @@ impl Supervisor {
         others >= voters.majority() || left < voters.majority()
     }
 
-    /// Whether the supervisors have no record of this logger's incarnation number. That happens if their
-    /// control log was recreated while the logger was down, so that its number comes from the previous
-    /// control log.
-    fn is_foreign(&self, node: NodeId) -> bool {
+    /// Whether a logger's incarnation number is higher than any that the supervisors have recorded for it.
+    /// That happens if their control log was recreated while the logger was down, or was recovered from a
+    /// supervisor that had missed the number's issue. Only a recorded number can be promoted to a voter.
+    fn is_foreign(&self, node: NodeId, incarnation: Incarnation) -> bool {
         let (current, next) = (self.control.current_voters(), self.control.next_voters());
-        !current.is_empty()
-            && self.control.issued_incarnation(node).is_none()
-            && current.incarnation_of(node).or(next.incarnation_of(node)).is_none()
+        let issued = self.control.issued_incarnation(node).map(|issued| issued.incarnation);
+        let recorded = issued.max(current.incarnation_of(node)).max(next.incarnation_of(node));
+        !current.is_empty() && Some(incarnation) > recorded
     }
 
     /// Whether this logger incarnation is sending heartbeats and is not suspected of having lost acknowledged

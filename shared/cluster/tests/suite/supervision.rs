@@ -1279,3 +1279,18 @@ fn a_recovery_with_only_empty_loggers_needs_permission_to_begin_a_new_log() {
     bench.pass(10);
     assert_eq!(bench.grants(), [(2, 6, ChangeReason::ColdStart)]);
 }
+
+#[test]
+fn a_logger_whose_incarnation_is_newer_than_the_control_log_gets_another_one_and_votes_again() {
+    let mut bench = Bench::running();
+    // The only supervisor that kept its store had missed the replacement of this logger's disk.
+    bench.present(Role::Logger, 8, |heartbeat| {
+        (heartbeat.token, heartbeat.incarnation) = (81, Incarnation(2));
+        (heartbeat.epoch, heartbeat.position) = (Epoch(1), place(1, 5));
+    });
+    bench.pass(20);
+    assert_eq!(bench.incarnation(8), 3);
+    bench.admitted();
+    bench.pass(20);
+    assert_eq!(bench.supervisor.control().next_voters().incarnation_of(NodeId(8)), Some(Incarnation(3)));
+}

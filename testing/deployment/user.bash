@@ -31,7 +31,9 @@ confine() {
 install "$LOCKSTEP_BINARIES/lockstep" "$work/lockstep"
 confine lockstep "$work/lockstep"
 # Prefer the distribution's Docker client, which matches its engine.
-for tool in "$(PATH=/usr/bin:$PATH command -v docker)" "$(command -v kubectl)"; do [[ -z $tool ]] || confine "${tool##*/}" "$tool"; done
+for tool in "$(PATH=/usr/bin:$PATH command -v docker)" "$(command -v kubectl)" "$(command -v curl)"; do
+    [[ -z $tool ]] || confine "${tool##*/}" "$tool"
+done
 export PATH=$work/bin:$PATH:/usr/sbin HOME=$work
 chown "$user:$user" "$home"
 

@@ -159,7 +159,8 @@ fn status_until(
     let configuration = load_for_watching(schema, config)?;
     let is_settled = matches!(until, TargetState::Settled);
     anyhow::ensure!(is_settled || without.is_empty(), "--without needs --until settled");
-    // An unknown name is accepted, because a changed configuration may not have reached this host yet.
+    // `--without` may name a process that the configuration lacks. While a cluster grows, the file with the
+    // new hosts may not have reached this host yet.
     let is_ignored = |node: &&NodeEntry| without.iter().any(|name| name == configuration.process_name(node));
     let mut settling =
         Settling::without(configuration.nodes.iter().filter(is_ignored).map(|node| node.id).collect());

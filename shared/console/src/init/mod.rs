@@ -112,8 +112,8 @@ pub fn count(number: usize, one: &str) -> String {
     format!("{number} {one}{}", if number == 1 { "" } else { plural })
 }
 
-/// What `init` and `add-hosts` print instead of commands for systemd, if they run in the container image.
-/// The image sets `LOCKSTEP_IN_CONTAINER`.
+/// The hint that `init` and `add-hosts` print in a container, where their usual `systemctl` commands would
+/// not work. Returns `None` elsewhere. The container image sets `LOCKSTEP_IN_CONTAINER`.
 #[must_use]
 pub fn next_steps_in_container() -> Option<&'static str> {
     std::env::var_os("LOCKSTEP_IN_CONTAINER").map(|_| "docs/guides/containers.md says how to start the hosts")

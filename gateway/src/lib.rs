@@ -9,7 +9,7 @@
 //! | `service`, `duplicate_process` | the process: sockets, startup and shutdown |
 //! | `node` | drives the frontend and the link |
 //! | `link`, `commit` | sends commands, receives events, and holds them until they commit |
-//! | `backpressure`, `quorum`, `halt`, `stall`, `latency` | monitors whether the cluster keeps up |
+//! | `backpressure`, `halt`, `stall`, `latency` | monitors whether the cluster keeps up |
 //!
 //! Only `service` and `duplicate_process` do I/O directly; everything else goes through ports. In each cycle
 //! the driver (`service` or the simulator) passes [`ClientEvent`]s to [`GatewayNode::handle_client`] and then
@@ -41,7 +41,6 @@ mod halt;
 mod latency;
 mod link;
 mod node;
-mod quorum;
 mod service;
 mod settings;
 mod stall;

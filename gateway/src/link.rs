@@ -17,7 +17,6 @@ use crate::backpressure::Backpressure;
 use crate::commit::{CommitGate, Release};
 use crate::halt::TradingHalt;
 use crate::latency::{LatencyHistograms, LatencyTracker};
-use crate::quorum::LoggerQuorum;
 use crate::settings::GatewaySettings;
 use anyhow::Context;
 use archive::{
@@ -25,6 +24,7 @@ use archive::{
     SnapshotMetadata,
 };
 use bus::{Delivery, Publication, Socket, StreamKind, Subscription, Transport};
+use cluster::LoggerQuorum;
 use cluster::planted::{Fault, planted};
 use cluster::status::{Detail, Overload, Traffic};
 use cluster::{CommittedStream, GatewayInstance, HotEngine, LeaderHeartbeat, Message, NodeHeartbeat, Role};
@@ -193,7 +193,13 @@ impl<T: Transport> GatewayLink<T> {
         for (from, message) in heard {
             show(from, &message);
             match message {
-                Message::Leader(leading) => self.handle_leading(now, from, &leading),
+                Message::Leader(leading) => {
+                    let (followed, committed) = (self.following.epoch(), self.following.committed());
+                    if self.settings.sequencers.contains_key(&from) {
+                        cluster::HistoryMismatch::check_leader(&leading, followed, committed)?;
+                    }
+                    self.handle_leading(now, from, &leading);
+                }
                 Message::IncarnationIssued(issued)
                     if (issued.node, issued.token) == (self.settings.node, self.settings.token)
                         && self.incarnation.is_none() =>

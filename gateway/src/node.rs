@@ -205,7 +205,7 @@ impl<T: Transport, F: Frontend> GatewayNode<T, F> {
             None
         } else if self.link.lacks_quorum() {
             Some(
-                "this gateway receives no majority of the loggers, so it rejects new requests: start them, or repair the network",
+                "this gateway receives no majority of the loggers, so it rejects new requests: see why in `lockstep status`, and start them or repair the network",
             )
         } else if self.frontend.commands().admission.overload() == Some(Overload::Leaderless) {
             Some(

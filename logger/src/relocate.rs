@@ -6,6 +6,7 @@
 
 use anyhow::{Context, ensure};
 use journal::Seal;
+use node::ownership::give_to_owner_of;
 use rustix::fs::{Advice, fadvise};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -29,13 +30,15 @@ pub(crate) fn relocate(directory: &Path, root: &Path) -> anyhow::Result<usize> {
     let folder = create_folder(root).with_context(|| {
         format!("cannot write into {}: mount its disk, and give it to the logger's user", root.display())
     })?;
+    give_to_owner_of(directory, &folder)?;
     let mut moved = 0;
     for seal in journal::read_seals(directory)?.seals {
         let name = format!("{:020}.seg", seal.first);
         let places = [directory.join(&name), directory.join("archive").join(&name)];
         let Some(segment) = places.iter().find(|path| path.is_file() && !path.is_symlink()) else { continue };
-        move_segment(segment, &folder.join(name), &seal)
+        move_segment(segment, &folder.join(&name), &seal)
             .with_context(|| format!("{moved} segments were moved, but not {}", segment.display()))?;
+        give_to_owner_of(directory, &folder.join(name))?;
         moved += 1;
     }
     Ok(moved)

@@ -31,7 +31,7 @@
 //!   and all other frames before it have earlier timestamps. A log's last timestamp therefore shows which
 //!   scheduled commands it already contains.
 
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 
 mod command_sequencer;
 mod committed_state;

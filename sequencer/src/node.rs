@@ -31,8 +31,8 @@ use candidate::{AdoptedLog, CandidateState};
 use cluster::planted::{Fault, planted};
 use cluster::status::{Detail, Traffic};
 use cluster::{
-    Candidacy, CommittedStream, GatewayInstance, Grant, LeaderHeartbeat, Message, NodeHeartbeat,
-    OperatorCommand, PrepareResponse, Quarantine, Role, StreamState,
+    Candidacy, CommittedStream, GatewayInstance, Grant, HistoryMismatch, LeaderHeartbeat, LoggerQuorum,
+    Message, NodeHeartbeat, OperatorCommand, PrepareResponse, Quarantine, Role, StreamState,
 };
 use node::status::{StatusReport, traffic_of};
 use node::{ControlGroup, Duty, StatusPublisher, StreamPosition};
@@ -128,6 +128,9 @@ pub struct SequencerNode<T: Transport> {
     traffic: Traffic,
     /// The offset added to the process's monotonic clock to produce timestamps.
     clock_step: cluster::ClockOffset,
+    quorum: LoggerQuorum,
+    /// Whether this sequencer leads, but receives heartbeats from too few loggers.
+    is_deaf: bool,
     /// The readiness reported in this sequencer's last heartbeat.
     was_ready: bool,
     /// When a graceful shutdown began, if one is in progress.
@@ -146,6 +149,8 @@ impl<T: Transport> SequencerNode<T> {
         // latency-sensitive.
         ports.subscription.set_wakeups(false);
         Self {
+            quorum: LoggerQuorum::new(settings.failover),
+            is_deaf: false,
             settings,
             ports,
             state: SequencerState::Standby,
@@ -221,6 +226,7 @@ impl<T: Transport> SequencerNode<T> {
                 Message::PrepareResponse(response) => self.handle_prepare_response(now, &response),
                 Message::Leader(leading) => {
                     self.schedule_reads();
+                    HistoryMismatch::check_leader(&leading, self.following.epoch(), self.committed())?;
                     self.handle_leading(now, from, leading);
                 }
                 // The quarantine list is append-only, so a shorter list is stale.
@@ -234,6 +240,9 @@ impl<T: Transport> SequencerNode<T> {
                 Message::Heartbeat(heartbeat) if heartbeat.role == Role::Sequencer => {
                     self.handle_sequencer_heartbeat(now, &heartbeat);
                 }
+                Message::Heartbeat(heartbeat) if heartbeat.role == Role::Logger => {
+                    self.quorum.handle_heartbeat(now, from);
+                }
                 Message::Heartbeat(heartbeat) if heartbeat.role == Role::Gateway => {
                     self.are_incarnations_wanted |= heartbeat.incarnation == Incarnation(0);
                     if let SequencerState::Leader(leader) = &mut self.state {
@@ -244,6 +253,7 @@ impl<T: Transport> SequencerNode<T> {
             }
         }
         self.check_clock();
+        self.check_hearing(now);
         Ok(work)
     }
 
@@ -845,10 +855,7 @@ impl<T: Transport> Duty for SequencerNode<T> {
 
 /// Buffers a frame that this sequencer has just produced until it commits, without verifying its checksum or
 /// chain hash again.
-fn follow_own(
-    following: &mut CommittedStream<FrameUpdate>,
-    bytes: &[u8],
-) -> Option<cluster::HistoryMismatch> {
+fn follow_own(following: &mut CommittedStream<FrameUpdate>, bytes: &[u8]) -> Option<HistoryMismatch> {
     let frame = Frame::read_verified(bytes).expect("it was stamped a moment ago");
     let frame = frame.verified_behind(following.last().chain);
     following.handle_frame(&frame, FrameUpdate::from_frame(&frame)).err()

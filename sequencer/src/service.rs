@@ -27,7 +27,7 @@ pub fn open(started: &Started, agenda: Box<dyn app::Agenda>) -> anyhow::Result<B
         node: SequencerNode::new(settings, agenda, ports(started)?),
         quiet: FAREWELL_QUIET.max(Nanos(3 * configuration.timing.repair_retry.0)),
         farewell: None,
-        exit_signal: is_watched
+        _exit_signal: is_watched
             .then(|| ExitSignal::open(configuration.listen_address(node, node.address)))
             .flatten(),
     }))
@@ -54,7 +54,7 @@ struct SequencerService {
     /// request.
     quiet: Nanos,
     farewell: Option<Farewell>,
-    exit_signal: Option<ExitSignal>,
+    _exit_signal: Option<ExitSignal>,
 }
 
 /// The last phase of a leader's shutdown. The leader announces the end of its stream and keeps serving
@@ -79,9 +79,7 @@ impl Duty for SequencerService {
             let sent = self.node.publication().do_work(now);
             return sent.context("cannot send the end of the sequenced stream");
         }
-        let work = self.node.do_work(now)?;
-        self.exit_signal.iter_mut().for_each(|signal| signal.poll(now));
-        Ok(work)
+        self.node.do_work(now)
     }
 
     fn next_deadline(&self) -> Option<Nanos> {

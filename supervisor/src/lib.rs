@@ -13,6 +13,8 @@
 //!   from operators who have the required permission.
 //! - A Raft leader that is cut off from a majority of the loggers appoints no sequencer or engine, and
 //!   transfers leadership to a supervisor that is not cut off.
+//! - After a restore or a recovery, the supervisors that missed it can neither vote nor lead, and the others
+//!   grant only epochs that the old cluster cannot have reached.
 //! - No new log begins while `backup.to` holds the backup of an earlier one.
 //! - Without a majority of the supervisors, no decisions are made. Trading continues with the current
 //!   sequencer and engines.
@@ -21,8 +23,8 @@
 //!
 //! - The Raft leader and the leading sequencer preferably run on different hosts, because losing both would
 //!   add an election to the failover. Epochs are granted to other hosts, and the supervisor on the
-//!   sequencer's host is the last to stand for election. Neither role is moved for this reason alone, since
-//!   an unnecessary epoch change can itself fail.
+//!   sequencer's host is the last to stand for election. If both lead on one host anyway, Raft leadership
+//!   moves, since clients would notice an epoch change.
 //! - The hot engine and the leading sequencer preferably share a process. That saves each order a network
 //!   hop, and clients notice the failure of only one of three hosts instead of two. Neither role is moved for
 //!   this reason alone.

@@ -161,7 +161,7 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
 
     fn find_problem(&self, is_deaf: bool, voters: &Voters) -> Option<String> {
         if is_deaf && self.ports.log.may_propose() && !voters.loggers.is_empty() {
-            let problem = "no supervisor hears a majority of the loggers: start them, or let UDP pass between the hosts (`lockstep status --network`)";
+            let problem = "no supervisor hears a majority of the loggers: start them, see why they have ended, or let UDP pass between the hosts (`lockstep status --network`)";
             return Some(problem.to_owned());
         }
         let all = voters.loggers.iter().chain(&voters.supervisors);
@@ -283,6 +283,7 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
         let mut rejections = Vec::new();
         let cluster_time = ports.control.cluster_time();
         core.set_clock_offset(cluster_time);
+        core.set_fence(ports.log.fence());
         let mut work = ports
             .control
             .poll(now, &mut |from, message: Message| {

@@ -21,9 +21,10 @@
 //! | `runtime` | the thread: starts openraft, and delivers applied records in order |
 //! | `leadership` | the current leader and lease, and who should lead |
 //! | `membership` | bootstraps a new log, and changes its voters |
-//! | `lineage` | distinguishes a restored cluster's log from earlier ones |
+//! | `lineage` | distinguishes a restored or recovered cluster's log from earlier ones |
 //! | `rejoin` | keeps a supervisor with a new store from voting until it has caught up |
-//! | `agreement` | compares the applied records with those of the other supervisors |
+//! | `abandon` | fences off the supervisors that an operator has given up |
+//! | `agreement` | compares the lineage and the applied records with those of the other supervisors |
 //! | `types` | openraft's types for this log: a record is opaque bytes |
 //! | `disk` | the redb file: identity, tables, corruption checks |
 //! | `store` | openraft's log and vote in that file |
@@ -40,6 +41,7 @@
 //! only an index. Its records are read from the file on demand, when a supervisor has fallen behind the
 //! compacted log. A snapshot can hold 256 MiB, which is millions of records.
 
+mod abandon;
 mod agreement;
 mod client;
 mod config;

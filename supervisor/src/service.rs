@@ -15,16 +15,16 @@ use std::collections::BTreeMap;
 use std::os::fd::RawFd;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use wire::{Nanos, NodeId};
+use wire::{Nanos, NodeId, Position};
 
 /// The ratio of the longest election timeout to the shortest one.
 const ELECTION_SPREAD: u32 = 2;
 /// How many heartbeats Raft's leader sends within the shortest election timeout.
 const HEARTBEATS_PER_ELECTION: u32 = 5;
 
-const SHUT_OUT: &str = "a restore lies between this supervisor's data and another one's, and it has met no leader. If this host missed the \
-    restore, stop it, move everything out of its data directory, and start it again. It then copies what it needs from the others, \
-    which keep running";
+const SHUT_OUT: &str = "a restore or a recovery lies between this supervisor's data and that of the majority, which shuts it out. To make \
+    this host a member again, stop it, move everything out of its data directory, and start it. It then copies what it needs from the \
+    others, which keep running";
 
 /// Runs a supervisor in this thread until its process is asked to stop.
 ///
@@ -145,19 +145,24 @@ impl SupervisorService {
             let name = |id: &NodeId| self.names.get(id).cloned().unwrap_or_else(|| format!("node {id}"));
             (!peers.is_empty()).then(|| peers.iter().map(name).collect::<Vec<_>>().join(", "))
         };
+        let waits = Waiver::PROBLEM;
+        if log.is_shut_out() {
+            return Some(SHUT_OUT.to_owned());
+        }
+        if let Some(obstacle) = log.waiver_obstacle() {
+            return Some(format!("{waits}: {obstacle}"));
+        }
         if let Some(awaited) = names(log.awaited_peers()) {
-            let waits = Waiver::PROBLEM;
             return Some(format!(
                 "{waits}: it must first hear from {awaited}. If that data is gone for good, run `lockstep recover` on this host"
             ));
         }
-        if let Some(differing) = names(log.differing_peers()) {
-            return Some(format!(
+        names(log.differing_peers()).map(|differing| {
+            format!(
                 "this supervisor has applied other decisions than {differing}. Stop the supervisor that differs from the leading one, \
                  move its folder `control` away, and start it again"
-            ));
-        }
-        log.is_shut_out().then(|| SHUT_OUT.to_owned())
+            )
+        })
     }
 
     fn report_problem(&mut self) {
@@ -196,7 +201,9 @@ impl Duty for SupervisorService {
         }
         self.node.set_operators(self.operators.current());
         self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));
-        self.node.set_restored_at(self.node.log().lineage().map(|lineage| lineage.restored.seq.next()));
+        let restored = self.node.log().lineage().map(|lineage| lineage.restored);
+        self.node
+            .set_restored_at(restored.filter(|last| *last != Position::GENESIS).map(|last| last.seq.next()));
         // Read `is_leader` before calling `do_work`. If it is true at this point, `do_work` is guaranteed to
         // apply all records of earlier leaders, so the list of removed nodes that is read afterwards is
         // complete.
@@ -207,7 +214,8 @@ impl Duty for SupervisorService {
         }
         let work = self.node.do_work(now)?;
         let (log, core) = (self.node.log(), self.node.core());
-        log.defer_candidacy(core.is_beside_leading_sequencer());
+        log.set_beside_sequencer(core.is_beside_leading_sequencer());
+        log.set_known_epoch(core.highest_known_epoch());
         log.set_removed(leads.then(|| core.control().operators().removed()));
         self.backups.iter().for_each(|backups| backups.set_active(leads && !core.awaits_cold_start()));
         self.report_problem();

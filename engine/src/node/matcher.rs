@@ -493,6 +493,7 @@ impl<T: Transport, M: Machine> Duty for MatcherAgent<T, M> {
                 |app::Usage { name, used, limit }| node::LimitUsage { name: name.into(), used, value: limit };
             self.status_publisher.set_client_order_ids(gauges.remembered_ids);
             self.status_publisher.set_unpaid_debts(gauges.open_problems);
+            self.status_publisher.set_panics(self.replica.machine().panics());
             self.status_publisher.set_lost_timers(self.replica.machine().lost_timers());
             self.status_publisher.set_snapshot_failure(self.snapshot_failure.as_deref());
             self.status_publisher.set_tables(gauges.tables.into_iter().map(usage));

@@ -190,7 +190,14 @@ impl<T: Transport, M: Machine> ReceiverAgent<T, M> {
             .context("cannot receive from the control group")?;
         for (from, message) in inbox.drain(..) {
             match message {
-                Message::Leader(leading) => self.handle_leading(now, from, &leading),
+                Message::Leader(leading) => {
+                    cluster::HistoryMismatch::check_leader(
+                        &leading,
+                        self.gate.epoch(),
+                        self.gate.last_committed(),
+                    )?;
+                    self.handle_leading(now, from, &leading);
+                }
                 Message::HotEngine(hot) => {
                     let was_hot = self.failover.is_hot();
                     if self.failover.handle_hot_engine(now, hot) {

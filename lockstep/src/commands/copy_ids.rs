@@ -3,8 +3,9 @@
 
 use cluster_console::disk::size;
 use gateway::copy_index;
+use node::ownership::give_to_owner_of;
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
@@ -19,7 +20,12 @@ pub(crate) struct CopyIdsArgs {
 }
 
 pub(crate) fn copy_ids(args: &CopyIdsArgs) -> anyhow::Result<()> {
+    let to = std::path::absolute(&args.to)?;
+    // The copy creates any missing directories. They belong to whoever owns the nearest existing one.
+    let created = to.ancestors().take_while(|directory| !directory.exists()).last();
+    let existing = created.and_then(Path::parent).unwrap_or(&to);
     let copied = copy_index(&args.from, &args.to)?;
+    give_to_owner_of(existing, created.unwrap_or(&to))?;
     writeln!(
         launcher::stdout(),
         "copied {} ids ({}): a gateway that starts with them applies the events after number {}",

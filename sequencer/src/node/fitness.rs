@@ -1,5 +1,5 @@
-//! Decides whether this sequencer is fit to lead: its clock is confirmed, it is not starved of CPU, and it is
-//! not shutting down.
+//! Decides whether this sequencer is fit to lead: its clock is confirmed, it is not starved of CPU, it hears
+//! the loggers, and it is not shutting down.
 
 use super::{SequencerNode, SequencerState};
 use bus::Transport;
@@ -17,7 +17,19 @@ impl<T: Transport> SequencerNode<T> {
     pub(super) fn is_ready(&self) -> bool {
         self.ports.control.is_clock_confirmed()
             && !self.ports.control.stands_still()
+            && !self.is_deaf
             && self.leaving_since.is_none()
+    }
+
+    /// Notices that this leader can send but not receive. No commands reach such a leader, so the supervisors
+    /// would take it for idle until its next tick had failed to commit.
+    pub(super) fn check_hearing(&mut self, now: Nanos) {
+        let voters = self.following.commit_tracker().electorate();
+        let is_deaf = self.quorum.is_lost(now, voters, self.following.committed().seq) && self.leads();
+        if is_deaf && !self.is_deaf {
+            tracing::warn!("this sequencer hears no majority of the loggers: it asks to be replaced");
+        }
+        self.is_deaf = is_deaf;
     }
 
     /// Panics unless `grant` is the newest known one, names this process, and the clock is confirmed.

@@ -144,6 +144,12 @@ pub trait Machine: Executor + Debug + Send + 'static {
         Gauges::default()
     }
 
+    /// The number of requests and timers that have panicked and were rolled back since the machine was created
+    /// or restored.
+    fn panics(&self) -> u64 {
+        0
+    }
+
     /// The number of timers that have panicked or were quarantined since the machine was created or restored.
     fn lost_timers(&self) -> u64 {
         0

@@ -148,6 +148,23 @@ impl HistoryClient {
         }
     }
 
+    /// Whether the logger has any frame, event or snapshot. It answers even while it is still opening its log.
+    ///
+    /// # Errors
+    /// A request failed.
+    pub fn has_history(mut self) -> Result<bool, ClientError> {
+        /// Several frames are requested, because the logger leaves out damaged ones.
+        const FIRST_FRAMES: u64 = 64;
+        // A logger that keeps no journal of events rejects this request.
+        if self.last_synced_event().is_ok_and(|last| last.0 > 0) || !self.list_snapshots()?.is_empty() {
+            return Ok(true);
+        }
+        match self.request(&Request::Salvage { are_events: false, first: 1, last: FIRST_FRAMES })? {
+            Reply::Bytes(length) => Ok(length > 0),
+            other => Err(self.unexpected(&other)),
+        }
+    }
+
     /// Fetches a snapshot into a store. It is checked and synced when this returns.
     ///
     /// # Errors

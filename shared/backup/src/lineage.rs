@@ -1,5 +1,5 @@
-//! The marker file that a restore writes next to a supervisor's control (Raft) log. It distinguishes the new
-//! control log from all earlier ones.
+//! The marker file that a restore or a recovery leaves next to a supervisor's control (Raft) log. It
+//! distinguishes the survivors' control log from all earlier ones.
 
 use cluster::control;
 use serde::{Deserialize, Serialize};
@@ -9,21 +9,28 @@ use wire::{Epoch, NodeId, Position};
 
 const FILE: &str = "lineage";
 
-/// Identifies the restore with which the supervisors' current control (Raft) log began.
+/// Identifies the latest restore or recovery of the supervisors' control (Raft) log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// The last restored frame. The frame after it marks the restore.
+    /// The last restored frame. The frame after it marks the restore. A recovery keeps this field, or sets it
+    /// to [`Position::GENESIS`] if the cluster was never restored.
     pub restored: Position,
-    /// The supervisor that bootstraps the new control log.
+    /// The supervisor that bootstraps the new control log, or on whose host the loss was accepted.
     pub founder: NodeId,
-    /// The epoch that the restore began on the host of `founder`. It distinguishes two restores of the same
-    /// history.
+    /// The [fencing epoch](cluster::fence) that was chosen on the host of `founder`. It distinguishes two
+    /// restores of the same history.
     pub epoch: Epoch,
 }
 
 impl Lineage {
     /// The folder of the control log in a supervisor's directory.
     pub const CONTROL_FOLDER: &str = "control";
+
+    /// Whether this lineage stems from a later restore or recovery than `other`.
+    #[must_use]
+    pub fn is_newer_than(&self, other: Option<Self>) -> bool {
+        other.is_none_or(|other| (self.epoch, self.founder) > (other.epoch, other.founder))
+    }
 
     /// Atomically writes the lineage file into a control log's directory, creating the directory if
     /// necessary.
@@ -38,7 +45,7 @@ impl Lineage {
     }
 
     /// Reads the lineage file from the directory of a supervisor's control (Raft) log. Returns `None` if
-    /// there is no such file, which means that the log did not begin with a restore.
+    /// there is no such file, which means that the log was never restored or recovered.
     ///
     /// # Errors
     /// The file cannot be read, or is damaged.

@@ -248,7 +248,13 @@ impl Candidacy {
     /// greatest length. That log contains every frame that a quorum can have committed.
     fn adopt(&mut self, now: Nanos) -> CandidateAction {
         crate::invariant!(self.has_quorum(), "epoch {} adopts a log without a quorum", self.grant.epoch);
-        let best = self.responses.iter().max_by_key(|(_, last)| {
+        // A logger without a vote may hold a longer copy of the voters' log. But if its log ends in a later
+        // epoch than any of theirs, it can be an abandoned history, which lacks what they have committed.
+        let votes = |member: &Voter| self.grant.quorum.voters().contains(*member);
+        let of_voters = self.responses.iter().filter(|(member, _)| votes(member));
+        let latest = of_voters.map(|(_, last)| last.epoch).max();
+        let eligible = self.responses.iter().filter(|(_, last)| Some(last.epoch) <= latest);
+        let best = eligible.max_by_key(|(_, last)| {
             let epoch = if planted(Fault::AdoptLongest) { Epoch(0) } else { last.epoch };
             (epoch, last.seq)
         });
@@ -273,5 +279,37 @@ impl Candidacy {
 
     fn has_all_responses(&self) -> bool {
         self.grant.quorum.voters().iter().all(|voter| self.responses.contains_key(&voter))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::{Incarnation, Seq};
+
+    #[test]
+    fn a_logger_without_a_vote_may_extend_the_voters_log_but_not_replace_it() {
+        let [voter, other] = [4, 5].map(|node| Voter { node: NodeId(node), incarnation: Incarnation(1) });
+        let at = |epoch, seq| Position { epoch: Epoch(epoch), seq: Seq(seq), ..Position::GENESIS };
+        for (offered, holder, upto) in [(at(3, 60), other, at(3, 60)), (at(8, 60), voter, at(3, 50))] {
+            let (epoch, nonce, loggers) = (Epoch(9), 1, Electorate::new([voter]));
+            let grant = Grant {
+                epoch,
+                sequencer: NodeId(1),
+                nonce,
+                quorum: Quorum::Majority(loggers.clone()),
+                loggers,
+                opening: CommitStart::AtStart,
+                adopted: AdoptedHistory::Whole,
+                started: true,
+            };
+            let timeouts = CandidateTimeouts { retry: Nanos(10), linger: Nanos(0), fetch: Nanos(10) };
+            let mut candidacy = Candidacy::new(grant, Position::GENESIS, timeouts, Nanos(0));
+            for (member, last) in [(other, offered), (voter, at(3, 50))] {
+                candidacy.handle_response(Nanos(0), &PrepareResponse { epoch, nonce, member, last });
+            }
+            let fetch = CandidateAction::FetchLog { holder: holder.node, after: Position::GENESIS, upto };
+            assert_eq!(candidacy.poll(Nanos(0)), Some(fetch));
+        }
     }
 }

@@ -7,6 +7,7 @@
 
 use crate::StreamUpdate;
 use crate::commit::{CommitTracker, EpochInfo};
+use crate::message::LeaderHeartbeat;
 use crate::planted::{Fault, planted};
 use std::collections::VecDeque;
 use wire::{Ack, Chain, Epoch, Frame, Position, Seq};
@@ -26,6 +27,23 @@ pub struct HistoryMismatch {
     pub committed: bool,
     /// The position of the received frame.
     pub frame: Position,
+}
+
+impl HistoryMismatch {
+    /// Checks a new leader against a node that has followed the epoch `followed` up to the `committed` frame.
+    ///
+    /// # Errors
+    /// The leader's history lacks that frame, because an operator has accepted its loss. The node must end
+    /// now. Otherwise it would seem ready, with the lost state, until the new log had grown as long as its own.
+    pub fn check_leader(leading: &LeaderHeartbeat, followed: Epoch, committed: Position) -> Result<(), Self> {
+        // A node that has only loaded a snapshot may be hearing a deposed leader.
+        let is_successor = Epoch(0) < followed && followed.max(committed.epoch) < leading.epoch;
+        let lacks_frame = leading.parent.seq <= committed.seq && leading.parent != committed;
+        if is_successor && lacks_frame {
+            return Err(Self { last: committed, committed: true, frame: leading.parent });
+        }
+        Ok(())
+    }
 }
 
 /// Buffers a caller-supplied item for each frame until that frame commits.

@@ -181,6 +181,8 @@ pub trait ControlLog {
     fn set_hearing(&mut self, hearing: Hearing);
     /// The supervisors that vote in this log.
     fn voters(&self) -> Vec<NodeId>;
+    /// The [fencing epoch](crate::fence) of the latest restore or recovery, if there was one.
+    fn fence(&self) -> Option<Epoch>;
 }
 
 /// The deterministic state machine that applies the control log's records.

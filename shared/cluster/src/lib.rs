@@ -13,8 +13,9 @@
 //! | [`candidacy`] | how a sequencer becomes the leader of a granted epoch |
 //! | [`acceptor`] | a logger's promises, and where it must truncate its log |
 //! | [`commit`], [`committed_stream`] | the commit rule, and a follower that only acts on committed frames |
+//! | [`fence`] | keeps hosts that missed a restore or a recovery from affecting the others |
 //! | [`clocks`] | whether a node's clock agrees with those of a majority of the loggers' hosts |
-//! | [`links`] | packet loss and datagram size limits between hosts |
+//! | [`links`], [`logger_quorum`] | packet loss and datagram size limits between hosts; whether a node hears enough loggers |
 //! | [`instruction`], [`permissions`] | operators' instructions, and who must sign each |
 //! | [`stream_state`] | the state that a new leader needs to continue the log |
 //! | [`message`], [`status`], [`control`] | control messages, node status, and their encoding |
@@ -55,11 +56,13 @@ pub mod control;
 pub mod control_log;
 pub mod divergence;
 pub mod electorate;
+pub mod fence;
 pub mod gateway_instance;
 pub mod instruction;
 mod invariant;
 pub mod leadership;
 pub mod links;
+pub mod logger_quorum;
 pub mod message;
 pub mod operators;
 pub mod permissions;
@@ -91,6 +94,7 @@ pub use instruction::{
     Priority, SignedInstruction,
 };
 pub use leadership::{Leadership, LeadershipChange, LeadershipHistory};
+pub use logger_quorum::LoggerQuorum;
 pub use message::{Envelope, HotEngine, IssuedIncarnation, LeaderHeartbeat, Message, NodeHeartbeat};
 pub use operators::{AcceptedInstruction, InstructionEffect, OperatorCommand, OperatorState};
 pub use permissions::{OperatorPermission, Requirement, Signer};

@@ -67,6 +67,8 @@ pub enum Fault {
     TrustOldDisk,
     /// A gateway does not report that its clients get no answers.
     HideUnserved,
+    /// After a recovery, the supervisors continue with the next epoch and term that they know to be unused.
+    SkipFence,
 }
 
 impl Fault {
@@ -78,7 +80,7 @@ impl Fault {
     pub const OF_NETWORKS: [Self; 3] = [Self::LeadWhileDeaf, Self::TrustOldDisk, Self::HideUnserved];
 
     /// All faults.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::AcknowledgeBeforeWriting,
         Self::ForgetPromise,
         Self::AdoptLongest,
@@ -105,6 +107,7 @@ impl Fault {
         Self::LeadWhileDeaf,
         Self::TrustOldDisk,
         Self::HideUnserved,
+        Self::SkipFence,
     ];
 }
 

@@ -23,6 +23,7 @@ mod sequencers;
 use crate::control_log::{ChangeReason, ControlRecord, ControlState};
 use crate::electorate::Voter;
 use crate::message::{HotEngine, LeaderHeartbeat, Message, NodeHeartbeat};
+use crate::planted::{Fault, planted};
 use crate::role::Role;
 use crate::suspicion::SuspicionTimeout;
 use dispute::DisputeState;
@@ -31,7 +32,7 @@ use quarantine::QuarantineRequests;
 use quorum_loss::QuorumWatch;
 use rollback::Acknowledged;
 use std::collections::{BTreeMap, VecDeque};
-use wire::{Epoch, Incarnation, Nanos, NodeId, Seq};
+use wire::{Epoch, Incarnation, Nanos, NodeId, Position, Seq};
 
 pub use dispute::DisputeBlocker;
 pub use hearing::Hearing;
@@ -156,6 +157,8 @@ pub struct Supervisor {
     /// If this control log was created when the cluster was restored, the sequence number of the frame that
     /// marks the restore. The restored logs end with that frame.
     restored_at: Option<Seq>,
+    /// See [`Supervisor::set_fence`].
+    fence: Option<Epoch>,
     /// See [`Supervisor::set_may_begin_log`].
     may_begin_log: bool,
     leader: Option<LeaderProgress>,
@@ -165,7 +168,7 @@ pub struct Supervisor {
     engine_detector: FailureDetector,
     /// When an engine first became ready. Tracked only until the first hot engine is appointed.
     engine_ready_since: Option<Nanos>,
-    /// When the hot engine changed last.
+    /// When the hot engine changed last, or this supervisor stopped being deaf.
     hot_engine_since: Nanos,
     /// When the hot engine last reported that it is ready.
     hot_engine_ready_at: Nanos,
@@ -216,6 +219,7 @@ impl Supervisor {
             hearing: None,
             acknowledged: BTreeMap::new(),
             restored_at: None,
+            fence: None,
             may_begin_log: true,
             leader: None,
             committed: Seq(0),
@@ -251,7 +255,8 @@ impl Supervisor {
         self.local_sequencers = sequencers;
     }
 
-    /// Whether the latest epoch was granted to a sequencer on this supervisor's host.
+    /// Whether the latest epoch was granted to a sequencer on this supervisor's host, and another host has a
+    /// supervisor.
     #[must_use]
     pub fn is_beside_leading_sequencer(&self) -> bool {
         self.control.highest_grant().is_some_and(|grant| self.local_sequencers.contains(&grant.sequencer))
@@ -268,6 +273,19 @@ impl Supervisor {
     /// needs only a majority of the loggers instead of all of them.
     pub fn set_restored_at(&mut self, last: Option<Seq>) {
         self.restored_at = last;
+    }
+
+    /// Sets the [fencing epoch](crate::fence) of the latest restore or recovery. The control log may lack
+    /// decisions that were made before it. So the sequencer and the hot engine are replaced unless their epoch
+    /// and term are above the fence, and numbers that the sequenced log uses are taken from that log.
+    pub fn set_fence(&mut self, fence: Option<Epoch>) {
+        self.fence = fence.filter(|_| !planted(Fault::SkipFence));
+    }
+
+    /// The highest epoch that the control log or any logger knows.
+    #[must_use]
+    pub fn highest_known_epoch(&self) -> Epoch {
+        self.control.epoch().max(self.highest_promised)
     }
 
     /// Applies the next record of the control log. Returns false if it had no effect.
@@ -454,6 +472,12 @@ impl Supervisor {
     #[must_use]
     pub fn leader_heartbeat(&self) -> Option<LeaderHeartbeat> {
         self.leader.and_then(|leader| leader.heartbeat)
+    }
+
+    /// Whether a sequencer or engine may hold frames that a restore or a recovery has given up. It does not if
+    /// it has no frames, or has applied one from after the fence.
+    fn may_hold_lost_frames(&self, heartbeat: NodeHeartbeat) -> bool {
+        heartbeat.position != Position::GENESIS && Some(heartbeat.position.epoch) <= self.fence
     }
 
     /// The last heartbeat of a node, if it is not older than the failover timeout.

@@ -12,7 +12,10 @@ use node::configuration::ProcessEntry;
 use node::health::Health;
 use node::metrics::ProcessProbe;
 use node::shared_thread::{EndedService, ServiceFailure, SharedService, SharedThread};
-use node::{Clock, Configuration, Metrics, NodeEntry, Service, Shutdown, Started, health, local_transport};
+use node::{
+    Clock, Configuration, Metrics, NodeEntry, Service, Shutdown, Started, StatusPublisher, health,
+    local_transport,
+};
 use std::collections::BTreeMap;
 use std::io::{BufRead, Write};
 use std::net::SocketAddr;
@@ -185,6 +188,13 @@ enum State {
     Ended,
 }
 
+/// Tells the cluster why a node does not run. To the other nodes, a failed node looks like a failed network.
+#[derive(Debug)]
+struct FailureReport {
+    publisher: StatusPublisher,
+    text: String,
+}
+
 /// A node of this process.
 #[derive(Debug)]
 struct HostedNode {
@@ -193,6 +203,8 @@ struct HostedNode {
     thread: usize,
     health: &'static Health,
     state: State,
+    /// Set from the node's failure until its next start.
+    failure: Option<FailureReport>,
     /// When the node was last started. `delay` is its most recent restart backoff.
     began: Nanos,
     delay: Nanos,
@@ -264,6 +276,7 @@ impl HostProcess {
                     thread,
                     health,
                     state: State::Ended,
+                    failure: None,
                     began: Nanos(0),
                     delay: Nanos(0),
                     entry,
@@ -295,10 +308,18 @@ impl HostProcess {
                 State::Waiting(at) => Some(at),
                 State::Active(_) | State::Ended => None,
             });
-            if let Some(event) = self.next_event(restarts.min().unwrap_or(Nanos(u64::MAX))) {
+            let has_failures = self.nodes.values().any(|node| node.failure.is_some());
+            let report =
+                has_failures.then(|| self.clock.now().saturating_add(self.configuration.timing.status));
+            if let Some(event) = self.next_event(restarts.chain(report).min().unwrap_or(Nanos(u64::MAX))) {
                 last_error = self.handle(event)?.or(last_error);
             }
             let now = self.clock.now();
+            for FailureReport { publisher, text } in
+                self.nodes.values_mut().flat_map(|node| &mut node.failure)
+            {
+                publisher.publish_failure(now, text);
+            }
             let due = |node: &&HostedNode| matches!(node.state, State::Waiting(at) if at <= now);
             let due: Vec<_> = self.nodes.values().filter(due).map(|node| node.entry.name.clone()).collect();
             for name in due {
@@ -325,7 +346,7 @@ impl HostProcess {
         if node.began != Nanos(0) {
             node.health.restart();
         }
-        node.began = self.clock.now();
+        (node.began, node.failure) = (self.clock.now(), None);
         let running = Running::default();
         node.state = State::Active(running.clone());
         let opening = Opening {
@@ -408,6 +429,11 @@ impl HostProcess {
             report_end(name, &code.to_string());
             return None;
         }
+        let text = format!("this node has ended: {error:#}");
+        node.health.set_problem("ended", Some(text.clone()));
+        // If no socket can be opened, the log and `/readyz` still give the reason.
+        let publisher = StatusPublisher::open(&self.configuration, &node.entry).ok();
+        node.failure = publisher.map(|publisher| FailureReport { publisher, text });
         if stopping || code == node::EXIT_MISCONFIGURED {
             tracing::error!("{name} has exited, and the others continue without it: {error:#}");
             self.failed_to_stop |= stopping;

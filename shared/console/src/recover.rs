@@ -1,24 +1,26 @@
 //! `lockstep recover`: after the quorum of loggers is lost, shows which logs survive and what may be lost,
 //! and submits the operator's decision to continue with them.
 
+mod shown;
+mod signs_of_life;
 mod supervisors;
 
 use crate::operator::{self, ClusterArgs, Identity, InstructionClient};
 use anyhow::{Context, bail, ensure};
-use archive::HistoryClient;
 use cluster::Schema;
 use cluster::status::Detail;
 use cluster::{
     Grant, LeaderHeartbeat, Message, OperatorRequest, QuorumLoss, RecoveryOrder, Role, SignedInstruction,
-    SurvivingLogger, Voter,
+    SurvivingLogger,
 };
 use node::configuration::Durability;
 use node::{Configuration, NodeEntry, Shutdown};
+use shown::{Loss, ShownLoss};
+use signs_of_life::check_that_votes_are_gone;
 use std::fmt::Write as _;
 use std::io::Write as _;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
-use std::time::Duration;
 use watch::monitor::ClusterMonitor;
 use wire::command::AdoptedHistory;
 use wire::{Incarnation, Nanos, NodeId, OperatorName, Position, ReasonText};
@@ -27,13 +29,14 @@ use wire::{Incarnation, Nanos, NodeId, OperatorName, Position, ReasonText};
 /// one at a time.
 const STABLE_TIME: Nanos = Nanos(1_500 * Nanos::MILLI.0);
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// The end of the error with which a run refuses to accept a loss that it is the first to show.
+const NOT_SHOWN_BEFORE: &str = "this loss had not been shown before, so nothing was changed. Read it, and repeat the command to accept it";
 
 /// The options of the command.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RecoverArgs {
-    /// Resume from the logs shown, and accept losing whatever they lack. Without this flag, nothing is
-    /// changed.
+    /// Resume from the logs that an earlier run has shown, and accept losing whatever they lack. Without this
+    /// flag, nothing is changed.
     #[arg(long, requires_all = ["by", "why"])]
     accept_loss: bool,
     /// The operator who accepts the loss: 16 ASCII characters at most.
@@ -194,7 +197,10 @@ impl RecoveryMonitor {
                         "{name:<16} {runs:>11} runs without its vote, which belongs to incarnation {votes}"
                     )
                 }
-                (_, Some(_)) => writeln!(table, "{name:<16} not here; voted"),
+                (_, Some(_)) => {
+                    let failure = self.monitor.board.failure(*missing).map(|failure| format!("; {failure}"));
+                    writeln!(table, "{name:<16} not here; voted{}", failure.unwrap_or_default())
+                }
                 (_, None) => writeln!(table, "{name:<16} unreachable; did not vote"),
             };
         }
@@ -265,35 +271,6 @@ impl RecoveryMonitor {
     }
 }
 
-/// Probes the supposedly missing voters over TCP, and fails if a majority turns out to be alive. In that case
-/// only their datagrams are being lost. They may still be committing, and accepting a loss would truncate
-/// committed frames.
-fn check_that_votes_are_gone(monitor: &ClusterMonitor, short: &QuorumLoss) -> anyhow::Result<()> {
-    let answers = |voter: &Voter| {
-        let has_other_incarnation = monitor.board.status(voter.node).is_some_and(
-            |status| matches!(status.detail, Detail::Logger { incarnation, .. } if incarnation != voter.incarnation),
-        );
-        let ask = |logger| {
-            HistoryClient::connect(monitor.configuration.peer(logger), CONNECT_TIMEOUT)?.list_snapshots()
-        };
-        !has_other_incarnation
-            && monitor.configuration.node_by_id(voter.node).is_some_and(|logger| ask(logger).is_ok())
-    };
-    let missing = short
-        .voters
-        .iter()
-        .filter(|voter| short.missing.contains(&voter.node) && !short.replaced.contains(voter));
-    let unheard: Vec<_> = missing.filter(answers).map(|voter| monitor.name(voter.node)).collect();
-    let present = short.present.iter().filter(|survivor| short.voters.contains(survivor.voter)).count();
-    ensure!(
-        unheard.is_empty() || present + unheard.len() < short.voters.majority(),
-        "a majority of the voting loggers runs, so no loss is offered: {} can be reached over TCP, and no supervisor receives a datagram \
-         from there. Wait if they are starting, or let UDP pass (`lockstep status --network`); nothing was changed",
-        unheard.join(", ")
-    );
-    Ok(())
-}
-
 /// The last position of the most up-to-date surviving log. A recovery would continue from there.
 fn best_log_end(short: &QuorumLoss) -> Option<Position> {
     short.present.iter().map(|survivor| survivor.last).max_by_key(|last| (last.epoch, last.seq))
@@ -317,15 +294,17 @@ pub fn recover(schema: &'static dyn Schema, args: &RecoverArgs) -> anyhow::Resul
             break short.clone();
         }
         if now >= until && !supervisors::waiting(&state.monitor).is_empty() {
-            return supervisors::recover(&state.monitor, args.identity().as_ref(), &mut out);
+            return supervisors::recover(&mut state.monitor, args.identity().as_ref(), &mut out);
         }
         if now >= until {
             return report_no_recovery(&state, *patience, &mut out);
         }
     };
-    check_that_votes_are_gone(&state.monitor, &short)?;
     writeln!(out, "Epoch {} was granted last; {} loggers vote.\n", short.after, short.voters.len())?;
     writeln!(out, "{}\n{}", state.table(&short), state.explanation(&short))?;
+    let shown = ShownLoss::of(&state.monitor.configuration);
+    let was_shown = shown.record(&loss_of(&short))?;
+    check_that_votes_are_gone(&state.monitor, &short)?;
     let Some(identity) = args.identity() else {
         let (program, config) = (crate::program_name(), config.display());
         writeln!(
@@ -335,11 +314,22 @@ pub fn recover(schema: &'static dyn Schema, args: &RecoverArgs) -> anyhow::Resul
         return Ok(());
     };
     ensure!(!short.present.is_empty(), "no logger is here: there is nothing to continue with");
+    ensure!(was_shown, NOT_SHOWN_BEFORE);
     let recovery = short.accept_loss();
     let Some(signed) = identity.sign(&mut state.monitor, OperatorRequest::Recover(recovery.clone()))? else {
         return Ok(());
     };
-    submit(&mut InstructionClient::open(schema, &args.target)?, &recovery, &signed, &mut out)
+    submit(&mut InstructionClient::open(schema, &args.target)?, &recovery, &signed, &mut out)?;
+    shown.clear();
+    Ok(())
+}
+
+fn loss_of(short: &QuorumLoss) -> Loss {
+    let last = best_log_end(short).unwrap_or(Position::GENESIS);
+    Loss {
+        incident: format!("loggers {} after epoch {}", short.voters, short.after),
+        kept: (last.epoch, last.seq),
+    }
 }
 
 fn report_no_recovery(
@@ -425,7 +415,7 @@ pub fn submit(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cluster::Electorate;
+    use cluster::{Electorate, Voter};
     use launcher::LocalPlan;
     use std::path::Path;
     use wire::{Epoch, Incarnation, Seq};

@@ -2,8 +2,8 @@
 //!
 //! Every node sends heartbeats to the group. If each one were read on arrival, it would wake every other node
 //! for a message of little interest. So while the leading sequencer's heartbeats arrive, a node polls the
-//! group only once per heartbeat interval. After several are missed, the node wakes for every message,
-//! because the latency of those messages determines how quickly the failover completes.
+//! group only once per heartbeat interval. After several are missed, or once a later epoch is granted, the
+//! node wakes for every message, because their latency determines how quickly the failover completes.
 
 use crate::MulticastSender;
 use crate::clock::SystemClock;
@@ -14,6 +14,7 @@ use crate::standstill::Standstill;
 use crate::{Configuration, NodeEntry};
 use bus::{DatagramSocket, Socket};
 use cluster::control::ControlError;
+use cluster::fence::AnnouncedEpochs;
 use cluster::links::Probe;
 use cluster::{ClockOffset, Envelope, Message, NodeHeartbeat, Role, control};
 use std::collections::BTreeSet;
@@ -56,6 +57,7 @@ pub struct ControlGroup<S = DatagramSocket> {
     /// Probes the links to other hosts. `None` if this node does not probe.
     links: Option<Box<LinkMonitor>>,
     standstill: Standstill,
+    announced: AnnouncedEpochs,
 }
 
 /// Decides when to poll the control group.
@@ -66,6 +68,8 @@ struct ReadSchedule {
     /// When the last heartbeat arrived from a leading sequencer that has opened its epoch, that is, completed
     /// its takeover.
     leader_heard_at: Option<Nanos>,
+    /// The highest epoch that a leading sequencer has opened.
+    opened: Epoch,
     /// Whether this node itself has sent a leader heartbeat since the last cycle.
     is_leader: bool,
     /// When the group was read last.
@@ -83,10 +87,13 @@ impl ReadSchedule {
     }
 }
 
-/// Whether `message` is the heartbeat of a leading sequencer that has opened its epoch, that is, completed
-/// its takeover.
-fn is_leader_heartbeat(message: &Message) -> bool {
-    matches!(message, Message::Leader(leading) if leading.open)
+/// If `message` is the heartbeat of a leading sequencer that has opened its epoch, that is, completed its
+/// takeover, returns that epoch.
+fn opened_epoch(message: &Message) -> Option<Epoch> {
+    match message {
+        Message::Leader(leading) if leading.open => Some(leading.epoch),
+        _ => None,
+    }
 }
 
 impl<S: Socket> ControlGroup<S> {
@@ -108,6 +115,7 @@ impl<S: Socket> ControlGroup<S> {
             clock: None,
             links: None,
             standstill: Standstill::default(),
+            announced: AnnouncedEpochs::default(),
         }
     }
 
@@ -183,7 +191,9 @@ impl<S: Socket> ControlGroup<S> {
     /// Sends a message to all nodes. Delivery is best effort, so the caller must repeat messages that have to
     /// arrive.
     pub fn send(&mut self, message: Message) {
-        self.schedule.is_leader |= is_leader_heartbeat(&message);
+        if let Some(epoch) = opened_epoch(&message) {
+            (self.schedule.is_leader, self.schedule.opened) = (true, self.schedule.opened.max(epoch));
+        }
         if let Message::Heartbeat(heartbeat) = &message {
             self.own_heartbeat = Some(*heartbeat);
             self.update_vote();
@@ -207,8 +217,8 @@ impl<S: Socket> ControlGroup<S> {
         }
     }
 
-    /// Calls `on_message` with the sender and content of each message received from another node. Returns the
-    /// number of datagrams read.
+    /// Calls `on_message` with the sender and content of each message received from another node, except for
+    /// the [outdated decisions](AnnouncedEpochs) of supervisors. Returns the number of datagrams read.
     ///
     /// # Errors
     /// The socket has failed permanently.
@@ -240,6 +250,7 @@ impl<S: Socket> ControlGroup<S> {
             duplicate,
             clock,
             links,
+            announced,
             ..
         } = self;
         let (mut work, mut peer_heard, mut has_readings) = (0, false, false);
@@ -249,12 +260,14 @@ impl<S: Socket> ControlGroup<S> {
                     if envelope.from != *node {
                         // Node id 0 is the operator console, which does not count as a peer.
                         peer_heard |= envelope.from != NodeId(0);
-                        if is_leader_heartbeat(&envelope.message) {
-                            schedule.leader_heard_at = Some(now);
+                        if !announced.admit(envelope.from, &envelope.message) {
+                            return;
                         }
-                        if let Message::Granted(grant) = &envelope.message
-                            && granted.is_none_or(|(epoch, _)| epoch <= grant.epoch)
-                        {
+                        if let Some(epoch) = opened_epoch(&envelope.message) {
+                            (schedule.leader_heard_at, schedule.opened) =
+                                (Some(now), schedule.opened.max(epoch));
+                        }
+                        if let Message::Granted(grant) = &envelope.message {
                             *granted = Some((grant.epoch, grant.loggers.incarnation_of(*node)));
                             if let Some(monitor) = clock {
                                 monitor.clocks.set_voters(grant.loggers.iter().map(|voter| voter.node));
@@ -298,7 +311,8 @@ impl<S: Socket> ControlGroup<S> {
                 break;
             }
         }
-        receiver.set_wakeups(!schedule.has_leader(now));
+        let is_failing_over = granted.is_some_and(|(epoch, _)| epoch > schedule.opened);
+        receiver.set_wakeups(is_failing_over || !schedule.has_leader(now));
         if peer_heard && let Some(health) = self.health {
             health.record_peer(now);
         }

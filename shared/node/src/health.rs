@@ -47,6 +47,8 @@ pub struct Health {
     client_order_ids: AtomicU64,
     /// Engines only: the number of balances that a bust or correction has left negative.
     pub(crate) unpaid_debts: AtomicU64,
+    /// Engines only: the number of a service's requests and timers that have panicked.
+    pub(crate) panics: AtomicU64,
     /// Engines only: see [`crate::status::Supplement::lost_timers`].
     pub(crate) lost_timers: AtomicU64,
     /// Engines only: whether the last snapshot has failed.
@@ -169,6 +171,7 @@ impl Health {
             votes: AtomicU8::new(VOTES_UNKNOWN),
             client_order_ids: AtomicU64::new(0),
             unpaid_debts: AtomicU64::new(0),
+            panics: AtomicU64::new(0),
             lost_timers: AtomicU64::new(0),
             is_snapshot_failing: AtomicBool::new(false),
             limits: Mutex::new(Vec::new()),

@@ -65,6 +65,7 @@ mod log_queue;
 pub mod logs;
 pub mod memory;
 pub mod metrics;
+pub mod ownership;
 mod poll_set;
 pub mod process;
 pub mod quantity;

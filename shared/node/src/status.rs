@@ -235,6 +235,13 @@ impl<S: Socket> StatusPublisher<S> {
         }
     }
 
+    /// Sets the number of a service's requests and timers that have panicked, for the metrics.
+    pub fn set_panics(&self, count: u64) {
+        if let Some(health) = self.health {
+            health.panics.store(count, std::sync::atomic::Ordering::Relaxed);
+        }
+    }
+
     /// Sets [`Supplement::lost_timers`] and its metric.
     pub fn set_lost_timers(&mut self, count: u64) {
         self.lost_timers = count;
@@ -247,6 +254,14 @@ impl<S: Socket> StatusPublisher<S> {
     pub fn set_tables(&mut self, tables: impl IntoIterator<Item = LimitUsage>) {
         self.tables.clear();
         self.tables.extend(tables);
+    }
+
+    /// Reports why the node does not run. The node's process calls this instead of the node, which sends no
+    /// status meanwhile.
+    pub fn publish_failure(&mut self, now: Nanos, failure: &str) {
+        let supplement = Supplement::new(self.cluster, self.node, self.process, self.known_rules, &[]);
+        self.last_supplement = None;
+        self.send_supplement(now, Supplement { failure: Some(truncated(failure).to_owned()), ..supplement });
     }
 
     /// Sends the supplement if it has changed or its resend interval has elapsed.
@@ -405,6 +420,10 @@ pub struct Supplement {
     pub active_rules: Option<Rules>,
     /// Operator-facing descriptions of the problems that prevent the node from working.
     pub problems: Vec<String>,
+    /// Why the node has ended, while its process waits to start it again. No status accompanies such a
+    /// supplement.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<String>,
     /// Engines only: why the last snapshot could not be written or read back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_failure: Option<String>,

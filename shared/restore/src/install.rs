@@ -5,6 +5,7 @@ use crate::source::Source;
 use anyhow::{Context, ensure};
 use backup::{EVENTS, LOG, Lineage, SNAPSHOTS};
 use cluster::Role;
+use node::ownership::give_to_owner_of;
 use node::{Clock, Configuration, NodeEntry};
 use std::fs::File;
 use std::io::{ErrorKind, Write};
@@ -98,6 +99,12 @@ pub fn install(
         let directory = configuration.data_of(supervisor).join(Lineage::CONTROL_FOLDER);
         let lineage = Lineage { restored: source.log.last, founder: supervisor.id, epoch: marked.epoch };
         lineage.write(&directory).with_context(|| format!("cannot write into {}", directory.display()))?;
+    }
+    for node in &configuration.nodes {
+        let data = configuration.data_of(node);
+        // A node's directory belongs to root if this restore has just created it.
+        give_to_owner_of(&data, &data)?;
+        give_to_owner_of(&configuration.data, &data)?;
     }
     Ok(marked)
 }

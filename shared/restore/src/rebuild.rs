@@ -6,6 +6,7 @@ use anyhow::{Context, ensure};
 use archive::{SnapshotInfo, SnapshotStore};
 use backup::{EVENTS, LOG, SNAPSHOTS};
 use cluster::Electorate;
+use cluster::fence::fencing_epoch;
 use engine_state::Replayer;
 use journal::{Journal, Options, Stream};
 use node::Configuration;
@@ -13,26 +14,10 @@ use sequencer::Stamper;
 use std::ops::ControlFlow;
 use std::path::Path;
 use wire::command::{AdoptedHistory, CommitStart, EpochStart};
-use wire::{Epoch, Event, Nanos, Outbound, Position, Seq};
-
-/// 2026-01-01, in seconds since 1970. A restore derives its new epoch number from the seconds elapsed since
-/// then.
-const FENCE_ORIGIN: u64 = 1_767_225_600;
-/// The highest epoch number that a restore derives from the clock. It leaves room for a billion more epochs
-/// below the highest number that fits in a stream's MoldUDP64 session name.
-const MAX_FENCE: u64 = 1 << 30;
+use wire::{Event, Nanos, Outbound, Position, Seq};
 
 /// How many of the newest snapshots are restored: one to start from, and one in case that gets damaged.
 const NEWEST_SNAPSHOTS: usize = 2;
-
-/// Chooses the restore's epoch, which must fence the old cluster. That cluster may have gone through an
-/// unknown number of epochs after `last`. Epochs are granted far less often than once a second, so the number
-/// of seconds since `FENCE_ORIGIN` exceeds them all, even after an earlier restore.
-fn fence(last: Epoch, now: Nanos) -> Epoch {
-    let seconds = (now.0 / Nanos::SECOND.0).saturating_sub(FENCE_ORIGIN).min(MAX_FENCE) as u32;
-    // If this host's clock is too far behind to exceed `last`, skip 2^16 epochs instead.
-    Epoch(seconds.max(last.0.saturating_add(if seconds > last.0 { 1 } else { 1 << 16 })))
-}
 
 /// Writes `log`, `events` and `snapshots` into an empty directory. Returns the position of the frame that
 /// marks the restore.
@@ -166,7 +151,7 @@ impl Builder<'_> {
             reserved: [0; 6],
         };
         let mut frame = Vec::new();
-        Stamper::new(sequencer, fence(parent.epoch, now), parent, time).stamp_command(
+        Stamper::new(sequencer, fencing_epoch(parent.epoch, now), parent, time).stamp_command(
             time,
             &start,
             &mut |bytes| frame.extend_from_slice(bytes),
@@ -240,20 +225,5 @@ impl Builder<'_> {
         })?;
         events.sync_now()?;
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_epoch_of_a_restore_is_far_above_the_last_one_whatever_the_clock_says() {
-        let year = 365 * 86_400;
-        for seconds in [0, FENCE_ORIGIN + year, FENCE_ORIGIN + 200 * year] {
-            let first = fence(Epoch(7), Nanos(seconds * Nanos::SECOND.0));
-            assert!(first.0 > 1 << 16 && first.0 < 36_u32.pow(6) / 2, "{first}");
-            assert!(fence(Epoch(first.0 + 3), Nanos((seconds + 60) * Nanos::SECOND.0)).0 > first.0 + 50);
-        }
     }
 }

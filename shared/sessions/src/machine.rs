@@ -357,6 +357,10 @@ impl<S: Service> Machine for ServiceMachine<S> {
         event[..length].to_vec()
     }
 
+    fn panics(&self) -> u64 {
+        self.runner.failures.panics
+    }
+
     fn lost_timers(&self) -> u64 {
         self.runner.failures.lost_timers
     }

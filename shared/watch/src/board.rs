@@ -69,6 +69,8 @@ pub struct StatusBoard {
     /// Each node's latest supplement, a less frequent report with further details such as its problems. A
     /// supplement is stale if its process id differs from the one in the node's latest status.
     supplements: BTreeMap<NodeId, Supplement>,
+    /// Why each node that its process has reported as failed has ended, and when that was last reported.
+    failures: BTreeMap<NodeId, (String, Nanos)>,
     comparison: DigestComparison,
     mismatch: Option<DigestMismatch>,
     /// Peers of another protocol version, whose status cannot be read.
@@ -88,6 +90,7 @@ impl StatusBoard {
             socket,
             nodes: BTreeMap::new(),
             supplements: BTreeMap::new(),
+            failures: BTreeMap::new(),
             comparison: DigestComparison::default(),
             mismatch: None,
             incompatible_peers: BTreeMap::new(),
@@ -112,11 +115,13 @@ impl StatusBoard {
         let mut any = false;
         self.polled_at = now;
         loop {
-            let Self { nodes, supplements, comparison, mismatch, incompatible_peers, .. } = self;
+            let Self { nodes, supplements, failures, comparison, mismatch, incompatible_peers, .. } = self;
             let received = self.socket.recv(|peer, bytes| {
                 if let Some(supplement) = Supplement::decode(bytes) {
-                    if supplement.cluster == cluster {
-                        supplements.insert(supplement.node, supplement);
+                    match supplement.failure {
+                        _ if supplement.cluster != cluster => {}
+                        Some(failure) => drop(failures.insert(supplement.node, (failure, now))),
+                        None => drop(supplements.insert(supplement.node, supplement)),
                     }
                     return;
                 }
@@ -141,6 +146,7 @@ impl StatusBoard {
                     }
                 }
                 on_status(&status);
+                failures.remove(&status.node);
                 record(nodes, status, peer, now);
             })?;
             if received == 0 {
@@ -162,6 +168,13 @@ impl StatusBoard {
     pub fn supplement(&self, node: NodeId) -> Option<&Supplement> {
         let process = self.status(node)?.process;
         self.supplements.get(&node).filter(|supplement| supplement.process == process)
+    }
+
+    /// Why a node has ended, if its process still runs and reports that.
+    #[must_use]
+    pub fn failure(&self, node: NodeId) -> Option<&str> {
+        let (failure, at) = self.failures.get(&node)?;
+        (self.polled_at.since(*at) <= SILENCE_TIMEOUT).then_some(failure)
     }
 
     /// Checks whether the cluster can activate a rules version. The first list describes each running node
@@ -268,12 +281,13 @@ impl StatusBoard {
         self.configuration.node_by_id(id).map_or_else(|| format!("node {id}"), |node| node.name.clone())
     }
 
-    /// The problems that prevent a running node from working: those that it reports itself, and those that
+    /// The problems that prevent a node from working: those that it reports itself, and those that
     /// this board detects.
     #[must_use]
     pub fn problems(&self, node: NodeId) -> Vec<String> {
         let supplement = self.supplement(node);
         let mut problems = supplement.map_or_else(Vec::new, |supplement| supplement.problems.clone());
+        problems.extend(self.failure(node).map(str::to_owned));
         let duplicate = self.nodes.get(&node).and_then(|known| known.duplicate);
         let is_recent = |at: Nanos| self.polled_at.since(at) < DUPLICATE_SHOWN_FOR;
         if let Some((_, [one, other])) = duplicate.filter(|(at, _)| is_recent(*at)) {

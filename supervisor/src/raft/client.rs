@@ -3,7 +3,7 @@
 use super::agreement::Digest;
 use super::config::RaftLogConfig;
 use super::connection::{Connection, Hello, PROTOCOL, Refusal, Reply, Request, encode_frame};
-use super::lineage::{OwnLineage, PeerLog};
+use super::lineage::{Lineage, OwnLineage, PeerLog};
 use super::rejoin::Standing;
 use super::types::Types;
 use openraft::EmptyNode;
@@ -42,10 +42,9 @@ pub(super) struct Peers {
     pub(super) key: Option<Key>,
     pub(super) node: u64,
     pub(super) lineage: OwnLineage,
-    /// Whether this supervisor has rejected a peer's request, or had one rejected, because their control logs
-    /// have different lineages. That means that one of them took part in a restore of the cluster and the
-    /// other did not.
-    pub(super) has_met_other_lineage: AtomicBool,
+    /// Whether a restore has just prepared the directory. If so, this supervisor has never voted in the
+    /// restored cluster, and cannot have lost any Raft state.
+    pub(super) is_restored: bool,
     pause: Duration,
     /// The base timeout for a request, including the time to connect.
     pub(super) limit: Duration,
@@ -53,7 +52,7 @@ pub(super) struct Peers {
 }
 
 impl Peers {
-    pub(super) fn new(config: &RaftLogConfig, lineage: OwnLineage) -> Self {
+    pub(super) fn new(config: &RaftLogConfig, lineage: OwnLineage, is_restored: bool) -> Self {
         let RaftLogConfig { cluster, key, node, peers, timing, .. } = config;
         let peer = |address: &SocketAddr| Peer { address: *address, reachable: AtomicBool::new(true) };
         let by_id = peers.iter().map(|(id, address)| (u64::from(id.0), peer(address))).collect();
@@ -62,7 +61,7 @@ impl Peers {
             key: *key,
             node: u64::from(node.0),
             lineage,
-            has_met_other_lineage: AtomicBool::new(false),
+            is_restored,
             pause: timing.heartbeat,
             limit: timing.election_max,
             by_id,
@@ -196,6 +195,17 @@ impl Client {
         matches!(self.call(&Request::TakeLead, self.peers.limit).await, Ok(Reply::TakeLead(true)))
     }
 
+    /// Asks the peer to take over as Raft leader unless it is on the leading sequencer's host, or its log ends
+    /// before `last`. Returns whether it started an election.
+    pub(super) async fn offer_lead_if_apart(&mut self, last: Option<u64>) -> bool {
+        matches!(self.ask(&Request::TakeLeadIfApart(last)).await, Some(Reply::TakeLead(true)))
+    }
+
+    /// Asks the peer to adopt the lineage of a recovery. Returns whether it has stored that or a newer one.
+    pub(super) async fn fence(&mut self, lineage: Lineage) -> bool {
+        matches!(self.ask(&Request::Fence(lineage)).await, Some(Reply::Fenced(true)))
+    }
+
     async fn call(&mut self, request: &Request, limit: Duration) -> Result<Reply, CallError> {
         let result = match timeout(limit, self.exchange(request)).await {
             Ok(result) => result,
@@ -242,7 +252,6 @@ impl Client {
             let (connection, reply) = exchanged?;
             if let Reply::Refused(rejection) = reply {
                 self.paused_until = Some(clock_now() + PAUSE_AFTER_REJECTION);
-                self.peers.has_met_other_lineage.fetch_or(rejection == Refusal::Lineage, Ordering::Relaxed);
                 return Err(rejection.into());
             }
             self.connection = Some(connection);
@@ -277,9 +286,10 @@ async fn exchange(peers: Arc<Peers>, target: u64, idle: Option<Connection>, requ
     let address = peers.by_id.get(&target).ok_or(CallError::NoAddress(target))?.address;
     let exchange = async {
         // If the connection was closed meanwhile, the request is sent again on a new one: Raft allows
-        // duplicates.
+        // duplicates. The same happens if a recovery has outdated the lineage that the connection declared.
         if let Some(connection) = idle
             && let Ok(exchanged) = send_and_receive(connection, &request).await
+            && !matches!(exchanged, (_, Reply::Refused(Refusal::Lineage)))
         {
             return Ok(exchanged);
         }

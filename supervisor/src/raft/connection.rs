@@ -59,7 +59,7 @@ pub(super) enum Refusal {
     Target { wanted: u64, this: u64 },
     #[error("supervisor {0} is not among the peers of this one")]
     Stranger(u64),
-    #[error("a restore lies between the two control logs")]
+    #[error("a restore or a recovery lies between the two control logs")]
     Lineage,
 }
 
@@ -86,6 +86,13 @@ pub(super) enum Request {
     /// Asks the peer for a hash of its first N applied records, to detect logs that have diverged. Releases up
     /// to 0.3 do not know this request, and close the connection.
     Digest(usize),
+    /// Sent to the survivors of a recovery: the receiver adopts this lineage, and so refuses the abandoned
+    /// supervisors from then on. Releases up to 0.4 do not know this request, and close the connection.
+    Fence(Lineage),
+    /// Sent by a leader on the leading sequencer's host, with its last log index. The receiver starts an
+    /// election if it is healthy, has that entry and is on another host. Releases up to 0.4 do not know this
+    /// request, and close the connection.
+    TakeLeadIfApart(Option<u64>),
 }
 
 /// The response to a request. `Refused` closes the connection.
@@ -100,6 +107,7 @@ pub(super) enum Reply {
     TakeLead(bool),
     Standing(Standing),
     Digest(Digest),
+    Fenced(bool),
 }
 
 /// One end of a connection. It must be dropped after an error and after an interrupted read or write.

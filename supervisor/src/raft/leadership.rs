@@ -11,11 +11,14 @@ use cluster::Hearing;
 use node::Clock;
 use openraft::ServerState;
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
-use wire::NodeId;
+use wire::{Epoch, Nanos, NodeId};
+
+/// The delay before a leader beside the sequencer hands over doubles at most this many times.
+const MAX_DOUBLINGS: u32 = 9;
 
 /// The leadership state shared between Raft's tasks and the duty cycle.
 pub(super) struct LeadershipView {
@@ -24,6 +27,10 @@ pub(super) struct LeadershipView {
     /// If this supervisor has a newly created store, the voters that have not responded and from which it
     /// must hear before it may vote.
     awaited: Mutex<BTreeSet<u64>>,
+    /// What keeps an operator's waiver from taking effect.
+    obstacle: Mutex<Option<String>>,
+    /// The highest epoch that the control log or any logger knows. Set by the duty cycle.
+    known_epoch: AtomicU32,
     agreement: Mutex<Agreement>,
     term: AtomicU64,
     /// The Raft leader's node id, or 0 if it is unknown.
@@ -37,8 +44,8 @@ pub(super) struct LeadershipView {
     delivered: AtomicU64,
     /// When the last AppendEntries request arrived, in nanoseconds on `clock`.
     appended_at: AtomicU64,
-    /// Whether to let the other supervisors stand for election first. Set by the duty cycle.
-    defers_candidacy: AtomicBool,
+    /// Whether the leading sequencer is on this supervisor's host. Set by the duty cycle.
+    is_beside_sequencer: AtomicBool,
     /// Whether a majority of the loggers is reachable, as an encoded [`Hearing`]. Set by the duty cycle.
     hearing: AtomicU8,
     /// Whether this process has ever been the leader or received an AppendEntries request.
@@ -58,6 +65,8 @@ impl LeadershipView {
             clock: Clock::start(),
             stage: watch::Sender::new(stage),
             awaited: Mutex::default(),
+            obstacle: Mutex::default(),
+            known_epoch: AtomicU32::new(0),
             agreement: Mutex::default(),
             term: AtomicU64::new(0),
             leader: AtomicU64::new(0),
@@ -65,7 +74,7 @@ impl LeadershipView {
             barrier: AtomicU64::new(0),
             delivered: AtomicU64::new(0),
             appended_at: AtomicU64::new(0),
-            defers_candidacy: AtomicBool::new(false),
+            is_beside_sequencer: AtomicBool::new(false),
             hearing: AtomicU8::new(Hearing::Uncertain as u8),
             has_met_leader: AtomicBool::new(false),
             is_voter: AtomicBool::new(false),
@@ -104,6 +113,22 @@ impl LeadershipView {
 
     pub(super) fn awaited(&self) -> MutexGuard<'_, BTreeSet<u64>> {
         self.awaited.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn obstacle(&self) -> MutexGuard<'_, Option<String>> {
+        self.obstacle.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn now(&self) -> Nanos {
+        self.clock.now()
+    }
+
+    pub(super) fn known_epoch(&self) -> Epoch {
+        Epoch(self.known_epoch.load(Ordering::Acquire))
+    }
+
+    pub(super) fn set_known_epoch(&self, epoch: Epoch) {
+        self.known_epoch.store(epoch.0, Ordering::Release);
     }
 
     pub(super) fn agreement(&self) -> MutexGuard<'_, Agreement> {
@@ -165,12 +190,16 @@ impl LeadershipView {
         self.removed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn defer_candidacy(&self, defers: bool) {
-        self.defers_candidacy.store(defers, Ordering::Release);
+    pub(super) fn is_beside_sequencer(&self) -> bool {
+        self.is_beside_sequencer.load(Ordering::Acquire)
+    }
+
+    pub(super) fn set_beside_sequencer(&self, is_beside: bool) {
+        self.is_beside_sequencer.store(is_beside, Ordering::Release);
     }
 }
 
-/// Suppresses elections on a supervisor that defers its candidacy, until the others have had time to elect a
+/// Suppresses elections on a supervisor that would make a poor leader, until the others have had time to elect a
 /// leader.
 pub(super) async fn control_candidacy(raft: Raft, view: Arc<LeadershipView>, timing: Timing) {
     // Defer for longer than the others need: they wait for the leader's lease to expire, and then for their
@@ -183,7 +212,7 @@ pub(super) async fn control_candidacy(raft: Raft, view: Arc<LeadershipView>, tim
             // election, so that it is the last to do so. This applies only once there has been a leader,
             // because at startup the loggers may simply not be running yet.
             Hearing::Minority if view.has_met_leader() => 2,
-            _ => u32::from(view.defers_candidacy.load(Ordering::Acquire)),
+            _ => u32::from(view.is_beside_sequencer()),
         };
         raft.runtime_config().elect(view.has_joined() && Duration::from_nanos(silence) >= turns * deferral);
         tokio::time::sleep(timing.heartbeat).await;
@@ -208,6 +237,45 @@ pub(super) async fn hand_over_while_deaf(peers: Arc<Peers>, view: Arc<Leadership
                 // won that race once, it would win it every time.
                 view.handle_append();
                 tokio::time::sleep(timing.election_max).await;
+                break;
+            }
+        }
+    }
+}
+
+/// Offers leadership to the supervisors on other hosts while this one leads beside the leading sequencer. If
+/// that host failed, the sequencer's failover would have to wait for an election.
+///
+/// The sequencer is never moved for this reason, and the delay doubles whenever leadership comes back to this
+/// host, so the two roles cannot chase each other.
+pub(super) async fn hand_over_beside_sequencer(
+    raft: Raft,
+    peers: Arc<Peers>,
+    view: Arc<LeadershipView>,
+    timing: Timing,
+) {
+    let (mut waited, mut handovers) = (Duration::ZERO, 0);
+    loop {
+        tokio::time::sleep(timing.heartbeat).await;
+        if !view.is_beside_sequencer() {
+            handovers = 0;
+        }
+        let is_exposed =
+            view.is_leader() && view.is_beside_sequencer() && view.hearing() == Hearing::Majority;
+        waited = if is_exposed { waited + timing.heartbeat } else { Duration::ZERO };
+        // The wait lets a new epoch start first. Also, openraft grants no vote this soon after an election.
+        if waited <= timing.election_max * (1 << handovers) {
+            continue;
+        }
+        waited = Duration::ZERO;
+        let others = view.voters().clone();
+        for other in others.into_iter().filter(|other| u64::from(other.0) != peers.node) {
+            let last = raft.metrics().borrow().last_log_index;
+            if Client::new(Arc::clone(&peers), other.0.into()).offer_lead_if_apart(last).await {
+                tracing::info!(supervisor = %other, "the leading sequencer is on this host, so another supervisor takes the lead");
+                // Restart the delay before this supervisor may stand for election.
+                view.handle_append();
+                handovers = (handovers + 1).min(MAX_DOUBLINGS);
                 break;
             }
         }

@@ -1,5 +1,6 @@
-//! A *lineage* distinguishes the control log of a restored cluster from all earlier control logs, so that a
-//! host that missed the restore is fenced out. A cluster that was never restored has no lineage.
+//! A *lineage* distinguishes the control log of a restored or recovered cluster from all earlier control logs,
+//! so that a host that missed the restore or the recovery is fenced out. A cluster that has had neither has no
+//! lineage.
 //!
 //! A restore runs on each host separately, so each supervisor starts with its own lineage for the same
 //! restored position. Supervisors with empty logs converge on the lowest one. That lineage's founder
@@ -12,8 +13,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// This supervisor's lineage, which identifies the restore that its control log stems from, or `None` if the
-/// cluster was never restored. It changes only while the log is empty.
+/// This supervisor's lineage, if it has one. It changes while the log is empty, and in a recovery.
 #[derive(Debug)]
 pub(super) struct OwnLineage {
     directory: PathBuf,
@@ -45,6 +45,14 @@ impl OwnLineage {
             Ok(()) => *self.lock() = Some(lineage),
             Err(error) => tracing::error!(%error, "cannot write into {}", self.directory.display()),
         }
+    }
+
+    /// Adopts `lineage` unless this supervisor's is at least as new. Returns false if it cannot be stored.
+    pub(super) fn advance_to(&self, lineage: Lineage) -> bool {
+        if lineage.is_newer_than(self.get()) {
+            self.adopt(lineage);
+        }
+        !lineage.is_newer_than(self.get())
     }
 }
 

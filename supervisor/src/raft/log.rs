@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc as std_mpsc};
 use std::thread::JoinHandle;
 use tokio::sync::{mpsc, oneshot};
-use wire::NodeId;
+use wire::{Epoch, NodeId};
 
 /// Called on Raft's thread when there may be new records or the leadership may have changed. It must not
 /// block.
@@ -98,8 +98,8 @@ impl<R: Serialize + DeserializeOwned + Send + 'static> RaftLog<R> {
             rejected: Arc::clone(&rejected),
             wake,
         };
-        let peers = Arc::new(Peers::new(&config, lineage));
-        let opened = OpenedLog { config, raft, peers: Arc::clone(&peers), disk, listener, is_restored };
+        let peers = Arc::new(Peers::new(&config, lineage, is_restored));
+        let opened = OpenedLog { config, raft, peers: Arc::clone(&peers), disk, listener };
         let handle = std::thread::Builder::new().name("raft".into()).spawn(move || {
             run(opened, ports);
             drop(end_guard);
@@ -164,10 +164,16 @@ impl<R> RaftLog<R> {
         self.view.is_leader()
     }
 
-    /// Sets whether this supervisor lets the others stand for election first when the leader fails. It still
-    /// votes, and becomes a candidate if they do not succeed.
-    pub fn defer_candidacy(&self, defers: bool) {
-        self.view.defer_candidacy(defers);
+    /// Sets whether the leading sequencer is on this supervisor's host. If so, this supervisor hands over
+    /// leadership, and lets the others stand for election first. It still votes, and becomes a candidate if
+    /// they do not succeed.
+    pub fn set_beside_sequencer(&self, is_beside: bool) {
+        self.view.set_beside_sequencer(is_beside);
+    }
+
+    /// Sets the highest epoch that the control log or any logger knows, which a recovery's fence must exceed.
+    pub fn set_known_epoch(&self, epoch: Epoch) {
+        self.view.set_known_epoch(epoch);
     }
 
     /// Reports whether a majority of the loggers is reachable. See [`cluster::ControlLog::set_hearing`].
@@ -187,18 +193,22 @@ impl<R> RaftLog<R> {
         self.view.voters().clone()
     }
 
-    /// Identifies the restore from which this control log started, if any.
+    /// Identifies this control log's latest restore or recovery, if any.
     #[must_use]
     pub fn lineage(&self) -> Option<Lineage> {
         self.peers.lineage.get()
     }
 
-    /// Whether this supervisor appears to have missed a restore of the cluster, so that the others reject it.
-    /// That is assumed if it has had no contact with a leader, but has met a peer whose control log has a
-    /// different lineage (stems from a different restore).
+    /// Whether this supervisor has missed a restore or a recovery of the cluster, so that the others reject it.
     #[must_use]
     pub fn is_shut_out(&self) -> bool {
-        !self.view.has_met_leader() && self.peers.has_met_other_lineage.load(Ordering::Relaxed)
+        self.view.agreement().is_shut_out
+    }
+
+    /// What keeps an operator's waiver from taking effect, if anything does.
+    #[must_use]
+    pub fn waiver_obstacle(&self) -> Option<String> {
+        self.view.obstacle().clone()
     }
 
     /// If this supervisor has a newly created store, returns the peers that have not responded and from which
@@ -310,5 +320,9 @@ impl cluster::ControlLog for RaftLog<cluster::ControlRecord> {
 
     fn voters(&self) -> Vec<NodeId> {
         Self::voters(self)
+    }
+
+    fn fence(&self) -> Option<Epoch> {
+        self.lineage().map(|lineage| lineage.epoch)
     }
 }

@@ -12,6 +12,7 @@
 //! 3. *Joined.* Its own log is that complete, and Raft's rules suffice again. Only this stage is stored, so a
 //!    restart before it begins with a new survey.
 
+use super::abandon::Abandonment;
 use super::client::{Client, Peers};
 use super::config::Timing;
 use super::disk::{Disk, DiskError, Durability, META, meta};
@@ -185,13 +186,12 @@ pub(super) struct Rejoin {
     pub(super) view: Arc<LeadershipView>,
     pub(super) disk: Disk,
     pub(super) directory: PathBuf,
-    /// Whether a restore has just prepared the directory. If so, this supervisor has never voted in the
-    /// restored cluster, and cannot have lost any Raft state.
-    pub(super) is_restored: bool,
+    /// Set once an operator has accepted the loss of the supervisors that do not respond.
+    pub(super) abandonment: Option<Abandonment>,
 }
 
 impl Rejoin {
-    pub(super) async fn run(self, timing: Timing) {
+    pub(super) async fn run(mut self, timing: Timing) {
         // The connections last for all rounds, since each new one costs both sides a handshake.
         let others = self.peers.ids().filter(|id| *id != self.peers.node);
         let mut clients = others.map(|id| (id, Client::new(Arc::clone(&self.peers), id))).collect();
@@ -200,7 +200,37 @@ impl Rejoin {
             if let Err(error) = self.advance(&survey).await {
                 return self.view.fail(format!("it cannot join the other supervisors: {error}"));
             }
+            // This comes last, so that the survey on which this supervisor joins is taken after the fence.
+            let obstacle = self.follow_waiver(&survey, &mut clients).await.err();
+            *self.view.obstacle() =
+                obstacle.filter(|_| !self.view.has_joined()).map(|error| error.to_string());
             tokio::time::sleep(timing.heartbeat).await;
+        }
+    }
+
+    /// Takes an operator's waiver, and fences off the silent supervisors once a majority has responded.
+    async fn follow_waiver(
+        &mut self,
+        survey: &Survey,
+        clients: &mut BTreeMap<u64, Client>,
+    ) -> anyhow::Result<()> {
+        let silent = survey.silent_voters();
+        if let Some(waiver) = Waiver::read(&self.directory)? {
+            Waiver::remove(&self.directory)?;
+            self.abandonment = Some(Abandonment::new(waiver, silent.clone()));
+        }
+        let is_needed = !survey.is_conclusive() && !self.view.has_joined();
+        let Some(abandonment) = self.abandonment.as_mut().filter(|_| is_needed) else { return Ok(()) };
+        if survey.has_majority() && abandonment.covers(&silent) {
+            abandonment.begin(survey.responses.keys().copied(), &self.peers, &self.view);
+        }
+        abandonment.advance(&self.peers, clients).await;
+        match abandonment.unconfirmed().next() {
+            Some(node) => anyhow::bail!(
+                "the supervisor with id {node} has not confirmed that it shuts out the missing ones. If it runs release 0.4.0 or \
+                 an earlier one, upgrade it"
+            ),
+            None => Ok(()),
         }
     }
 
@@ -216,9 +246,11 @@ impl Rejoin {
     }
 
     async fn advance(&self, survey: &Survey) -> anyhow::Result<()> {
-        let waiver = Waiver::read(&self.directory);
+        let is_waived = self.abandonment.as_ref().is_some_and(|abandonment| {
+            abandonment.is_complete() && abandonment.covers(&survey.silent_voters())
+        });
         let is_sufficient =
-            survey.is_conclusive() || (self.is_restored || waiver.is_some()) && survey.has_majority();
+            survey.is_conclusive() || (self.peers.is_restored || is_waived) && survey.has_majority();
         // Report unresponsive peers as blocking this supervisor only if some supervisor has a log. If none
         // has, a new cluster is starting, and it is normal that not all peers are up yet.
         let is_blocked = !is_sufficient && survey.floor().is_some();
@@ -238,11 +270,6 @@ impl Rejoin {
         };
         self.view.stage.send_replace(Stage::CatchingUp { floor });
         if survey.responses[&self.peers.node].last >= floor {
-            if let Some(Waiver { reason }) = waiver {
-                tracing::warn!(
-                    "this supervisor votes without having heard from all others; the loss was accepted by {reason}"
-                );
-            }
             let stored = self.disk.write(Durability::Immediate, |transaction| {
                 transaction.open_table(META)?.remove(meta::IS_NEW)?;
                 Ok(())

@@ -46,7 +46,6 @@ pub(super) struct OpenedLog {
     pub(super) peers: Arc<Peers>,
     pub(super) disk: Disk,
     pub(super) listener: std::net::TcpListener,
-    pub(super) is_restored: bool,
 }
 
 /// The main function of the thread. When it returns, all tasks have ended and the store is closed.
@@ -68,7 +67,7 @@ pub(super) fn run<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
 }
 
 async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports: ThreadPorts<R>) {
-    let OpenedLog { config, raft: raft_config, peers, disk, listener, is_restored } = opened;
+    let OpenedLog { config, raft: raft_config, peers, disk, listener } = opened;
     let ThreadPorts { applied, mut proposals, mut stop, started, view, rejected, wake } = ports;
     let lease = config.timing.election_min;
     let (applied_changed, more_applied) = watch::channel(());
@@ -91,7 +90,7 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
         view: Arc::clone(&view),
         disk: disk.clone(),
         directory: config.directory,
-        is_restored,
+        abandonment: None,
     };
     tokio::spawn(rejoin.run(config.timing));
     tokio::spawn(agreement::compare(Arc::clone(&peers), Arc::clone(&view), config.timing));
@@ -103,6 +102,12 @@ async fn run_raft<R: DeserializeOwned + Send + 'static>(opened: OpenedLog, ports
         config.timing,
     ));
     tokio::spawn(leadership::hand_over_while_deaf(Arc::clone(&peers), Arc::clone(&view), config.timing));
+    tokio::spawn(leadership::hand_over_beside_sequencer(
+        raft.clone(),
+        Arc::clone(&peers),
+        Arc::clone(&view),
+        config.timing,
+    ));
     let server = Arc::new(Server { peers, raft: raft.clone(), view: Arc::clone(&view), rejected });
     tokio::spawn(server.run(listener));
     tokio::spawn(leadership::update_view(raft.clone(), Arc::clone(&view), lease, Arc::clone(&wake)));

@@ -86,40 +86,49 @@ impl Server {
             if let Request::Lineage(theirs) = request {
                 lineage = theirs;
             }
-            let is_inquiry = matches!(request, Request::IsEmpty | Request::Lineage(_) | Request::Standing);
-            if !is_inquiry && !self.shares(lineage).await {
+            let is_inquiry = matches!(
+                request,
+                Request::IsEmpty | Request::Lineage(_) | Request::Standing | Request::Fence(_)
+            );
+            if !is_inquiry && !self.admits(lineage).await? {
                 self.reject(from, &Refusal::Lineage);
-                self.peers.has_met_other_lineage.store(true, Ordering::Relaxed);
                 return timeout(IDLE_LIMIT, connection.send_message(&Reply::Refused(Refusal::Lineage)))
                     .await?;
-            }
-            if !is_inquiry {
-                // A supervisor with a newly created store may not answer Raft requests until it has queried
-                // its peers. Wait briefly for that instead of failing the request. When a new cluster starts,
-                // this saves an election timeout if a vote request arrives slightly too early.
-                let mut stage = self.view.stage.subscribe();
-                timeout(self.peers.limit, stage.wait_for(Stage::accepts_entries))
-                    .await?
-                    .map(drop)
-                    .map_err(io::Error::other)?;
             }
             let Some(reply) = self.respond(request).await else { return Ok(()) };
             timeout(IDLE_LIMIT, connection.send_message(&reply)).await??;
         }
     }
 
-    /// Whether this supervisor's control log and the peer's have the same lineage, that is, stem from the
-    /// same restore of the cluster or from none. A supervisor with neither a lineage nor a log adopts the
-    /// peer's lineage first.
-    async fn shares(&self, theirs: Option<Lineage>) -> bool {
+    /// Whether to answer a Raft request from a peer with this lineage. Both control logs must stem from the
+    /// same restore or recovery of the cluster, or from none.
+    async fn admits(&self, theirs: Option<Lineage>) -> io::Result<bool> {
         let own = &self.peers.lineage;
-        if let Some(theirs) = theirs
-            && own.get().is_none()
+        // A supervisor without a log joins the newest lineage that it meets, so an abandoned peer cannot
+        // capture it. One that was just restored keeps the lineage that fits its logger's history.
+        if let Some(theirs) = theirs.filter(|theirs| theirs.is_newer_than(own.get()))
+            && !self.peers.is_restored
             && is_empty(&self.raft).await
         {
-            own.adopt(theirs);
+            own.advance_to(theirs);
         }
-        own.get() == theirs
+        if own.get() == theirs {
+            // A supervisor with a newly created store may not answer Raft requests until it has queried its
+            // peers. Wait briefly for that instead of failing the request. When a new cluster starts, this
+            // saves an election timeout if a vote request arrives slightly too early.
+            let mut stage = self.view.stage.subscribe();
+            let accepts = timeout(self.peers.limit, stage.wait_for(Stage::accepts_entries)).await?;
+            accepts.map(drop).map_err(io::Error::other)?;
+        }
+        // A recovery may have changed the lineage during the wait.
+        Ok(own.get() == theirs)
+    }
+
+    /// Starts an election if this supervisor would make a good leader, and returns whether it has.
+    async fn take_lead(&self) -> bool {
+        self.view.hearing() == Hearing::Majority
+            && self.view.has_joined()
+            && self.raft.trigger().elect().await.is_ok()
     }
 
     /// Counts a rejected connection. Logs only when the count is a power of two, because a rejected
@@ -148,10 +157,12 @@ impl Server {
                 let is_empty = is_empty(&self.raft).await;
                 Reply::Lineage(PeerLog { lineage: self.peers.lineage.get(), is_empty })
             }
-            Request::TakeLead => {
-                let hears = self.view.hearing() == Hearing::Majority;
-                Reply::TakeLead(hears && self.view.has_joined() && self.raft.trigger().elect().await.is_ok())
+            Request::TakeLead => Reply::TakeLead(self.take_lead().await),
+            Request::TakeLeadIfApart(last) => {
+                let can_win = self.raft.metrics().borrow().last_log_index >= last;
+                Reply::TakeLead(can_win && !self.view.is_beside_sequencer() && self.take_lead().await)
             }
+            Request::Fence(lineage) => Reply::Fenced(self.peers.lineage.advance_to(lineage)),
             Request::Standing => Reply::Standing(Standing::own(&self.raft, &self.peers, &self.view).await?),
             Request::Digest(count) => Reply::Digest(self.view.agreement().digest(count)),
             Request::Vote(request) if self.view.stage.borrow().may_vote_for(request.last_log_id) => {

@@ -65,7 +65,7 @@ fn members_that_defer_their_candidacy_wait_for_others_and_then_elect_a_leader() 
     let mut cluster = Cluster::started(3);
     cluster.commit("first");
     let (clock, timing) = (Clock::start(), cluster.members[0].config.timing);
-    cluster.members.iter().for_each(|member| member.log().defer_candidacy(true));
+    cluster.members.iter().for_each(|member| member.log().set_beside_sequencer(true));
     // Longer than the others would wait, so that all have noticed it.
     std::thread::park_timeout(2 * timing.election_max);
     let began = clock.now();

@@ -113,6 +113,59 @@ fn an_operator_ends_the_wait_for_a_supervisor_that_is_gone() {
 }
 
 #[test]
+fn an_abandoned_supervisor_with_a_higher_term_is_shut_out_until_it_is_emptied() {
+    let mut cluster = Cluster::new(3);
+    heal(&mut cluster, "known to all");
+    // The second round gives up a supervisor that has the lineage of the first recovery.
+    for round in 0..2 {
+        cluster.members[0].stop();
+        for election in 0..2 {
+            let leader = cluster.leader();
+            cluster.members[leader].stop();
+            cluster.members[leader].start();
+            cluster.commit(&format!("lost in round {round} after election {election}"));
+        }
+        cluster.stop_all();
+        wipe(&mut cluster.members[1]);
+        cluster.members[..2].iter_mut().for_each(Member::start);
+        wait_for_verdict(&mut cluster, 1);
+        Waiver { reason: "anna: fire".to_owned() }.write(&cluster.members[1].config.directory).unwrap();
+        let recovered = format!("recovered in round {round}");
+        cluster.commit(&recovered);
+        cluster.until("the replaced one votes", |members| members[1].log().is_voter());
+
+        cluster.stop_all();
+        cluster.start_all();
+        cluster.until("it is shut out", |members| members[2].log().is_shut_out());
+        let leader = cluster.leader();
+        assert_ne!(leader, 2);
+        assert!(cluster.members[..2].iter().all(|member| !member.log().is_shut_out()));
+        wipe(&mut cluster.members[2]);
+        heal(&mut cluster, &format!("all three in round {round}"));
+        for member in &cluster.members {
+            assert!(member.has("known to all") && member.has(&recovered), "{:?}", member.texts());
+            assert!(member.texts().iter().all(|text| !text.starts_with("lost")), "{:?}", member.texts());
+        }
+    }
+    cluster.stop_all();
+}
+
+#[test]
+fn a_waiver_that_cannot_be_read_is_reported() {
+    let mut cluster = Cluster::new(3);
+    heal(&mut cluster, "known to all");
+    cluster.stop_all();
+    wipe(&mut cluster.members[1]);
+    cluster.members[..2].iter_mut().for_each(Member::start);
+    // Permissions would not stop a test that runs as root.
+    std::fs::create_dir(cluster.members[1].config.directory.join("accepted-loss")).unwrap();
+    cluster.until("it names the file", |members| {
+        members[1].log().waiver_obstacle().is_some_and(|obstacle| obstacle.contains("accepted-loss"))
+    });
+    cluster.stop_all();
+}
+
+#[test]
 fn supervisors_that_have_all_lost_their_stores_found_a_new_log() {
     let mut cluster = Cluster::new(3);
     heal(&mut cluster, "first log");

@@ -79,3 +79,20 @@ fn a_deaf_leader_hands_over_to_the_one_supervisor_that_hears_and_leads_if_none_d
         cluster.stop_all();
     }
 }
+
+#[test]
+fn a_leader_beside_the_sequencer_hands_over_to_a_healthy_supervisor_of_another_host() {
+    for count in [3, 5] {
+        let mut cluster = Cluster::started(count);
+        cluster.commit("first");
+        let leader = cluster.leader();
+        let [apart, deaf] = [1, 2].map(|nth| (leader + nth) % usize::from(count));
+        for (at, member) in cluster.members.iter().enumerate() {
+            member.log().set_hearing(if at == deaf { Hearing::Minority } else { Hearing::Majority });
+            member.log().set_beside_sequencer(at != apart && at != deaf);
+        }
+        cluster.until("the healthy one leads", |members| leads(&members[apart]));
+        cluster.commit("handed over");
+        cluster.stop_all();
+    }
+}

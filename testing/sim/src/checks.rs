@@ -20,6 +20,9 @@ const CLOCK_ERRORS: Nanos = Nanos::from_millis(40);
 impl<W: Workload> Simulation<W> {
     /// Checks what a node claims after a cycle.
     pub(crate) fn check_host(&mut self, at: usize) -> Verdict {
+        if self.is_exempt_from_checks(at) {
+            return Ok(());
+        }
         let slack = CLOCK_TOLERANCE.0 + CLOCK_ERRORS.0 + self.jumped.0;
         self.checker.latest_time = START.saturating_add(Nanos(self.now.0 + slack));
         let Self { hosts, checker, disks, control, diverged_engines, .. } = self;

@@ -501,6 +501,10 @@ impl<W: Workload> Simulation<W> {
                 "begins with snapshot {position} of {}, next event {next}",
                 self.hosts[from].name
             ));
+            if self.plan.recovery.is_some() {
+                // The checks began anew at the loss, and this may be the first claim since.
+                self.checker.claim(at, &self.hosts[at].name, replica.position(), &self.disks)?;
+            }
             self.checker.check_restored(&self.hosts[at].name, &replica)?;
             return Ok(Some(replica));
         }

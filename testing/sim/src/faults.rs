@@ -95,6 +95,8 @@ pub enum InjectedFault {
     },
     /// A fault in a plan of three hosts.
     Zone(crate::zones::ZoneFault),
+    /// A step of a plan with a recovery.
+    Recovery(crate::recovery::Step),
 }
 
 /// A fault with its time.
@@ -111,7 +113,7 @@ pub struct PlannedFault {
 /// The faults of a plan, in the order of their times.
 #[must_use]
 pub fn schedule(plan: &Plan, random: &mut Random) -> Vec<PlannedFault> {
-    if plan.has_network_faults {
+    if plan.has_network_faults || plan.recovery.is_some() {
         return plan.extra_faults.clone();
     }
     let nodes = &plan.configuration.nodes;

@@ -136,6 +136,13 @@ impl<W: Workload> HistoryChecker<W> {
         Self { compared, is_after_loss: true, ..Self::new(configuration, disks.len()) }
     }
 
+    /// Like [`HistoryChecker::after_loss`], for a loss that a logger with the whole log may still undo. The
+    /// earlier acknowledgements then keep counting.
+    pub(crate) fn restart_after_loss(&mut self, disks: &[Option<Disk>]) {
+        let commits = std::mem::take(&mut self.commits);
+        *self = Self { commits, ..Self::after_loss(Rc::clone(&self.configuration), disks) };
+    }
+
     /// A logger has mounted an older disk. After a loss its events are checked at the end only.
     pub fn handle_remount(&mut self, node: usize, disk: &Disk) {
         if self.is_after_loss {

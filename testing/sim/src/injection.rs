@@ -125,10 +125,7 @@ impl<W: Workload> Simulation<W> {
                 if self.may_lose(at) {
                     trace::count("logger wiped");
                     self.crash_until(at, over);
-                    if let Some(disk) = &mut self.disks[at] {
-                        disk.wipe();
-                    }
-                    self.hosts[at].snapshot_files.wipe();
+                    self.wipe(at);
                 }
             }
             InjectedFault::RemountDisk(at) => {
@@ -200,6 +197,7 @@ impl<W: Workload> Simulation<W> {
             InjectedFault::CorruptSnapshot(at) => self.corrupt_snapshot(at),
             InjectedFault::DivergeEngine { hot } => self.diverge_engine(hot),
             InjectedFault::Zone(fault) => self.begin_zone_fault(fault),
+            InjectedFault::Recovery(step) => self.take_recovery_step(step),
             InjectedFault::DeposeRaftLeader => {
                 self.raft.borrow_mut().now = self.now;
                 self.raft.borrow_mut().depose();
@@ -247,6 +245,12 @@ impl<W: Workload> Simulation<W> {
         }
     }
 
+    /// Empties the data directory of a node that does not run.
+    pub(crate) fn wipe(&mut self, at: usize) {
+        self.disks[at].iter_mut().for_each(Disk::wipe);
+        self.hosts[at].snapshot_files.wipe();
+    }
+
     fn move_archives(&mut self, away: bool) {
         self.disks.iter().flatten().for_each(|disk| disk.frames.borrow_mut().move_archive(away));
     }
@@ -285,7 +289,7 @@ impl<W: Workload> Simulation<W> {
         self.schedule(when, SimEvent::StartProcess(at, starts));
     }
 
-    fn cut(&mut self, cut: impl Fn(usize, usize) -> bool) {
+    pub(crate) fn cut(&mut self, cut: impl Fn(usize, usize) -> bool) {
         let host_count = self.hosts.len();
         {
             let mut network = self.network.borrow_mut();
@@ -341,6 +345,7 @@ impl<W: Workload> Simulation<W> {
         trace::set_context(self.now, "faults");
         trace::log(format_args!("everything is repaired"));
         self.repaired = true;
+        self.empty_abandoned_host();
         {
             let mut network = self.network.borrow_mut();
             network.repair_links();

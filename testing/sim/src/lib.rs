@@ -7,6 +7,7 @@
 //!   simulation              hosts and their processes, driven by one event queue
 //!     faults, injection     the planned faults, and what each does
 //!     zones                 faults between three hosts, and what must hold while they last
+//!     recovery              two of three hosts are lost, an operator recovers, and one of them returns
 //!     process, host_network the node cores, and their ports on a simulated host
 //!     net, disk, clock      datagrams; logs, synced or not; clocks that drift and jump
 //!     raft                  the supervisors' replicated log
@@ -45,6 +46,7 @@ pub mod plan;
 pub mod process;
 pub mod raft;
 pub mod random;
+pub mod recovery;
 mod rot;
 pub mod run;
 pub mod simulation;

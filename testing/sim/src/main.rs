@@ -5,7 +5,9 @@
 
 use clap::{Parser, Subcommand};
 use sim::plan::Plan;
-use sim::trace::{Counts, INTERESTING, OF_FLOODS, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS};
+use sim::trace::{
+    Counts, INTERESTING, OF_FLOODS, OF_HOST_FAULTS, OF_MAKERS, OF_NETWORK_FAULTS, OF_RECOVERIES,
+};
 use sim::{Outcome, run_plan};
 use std::process::ExitCode;
 use std::sync::Mutex;
@@ -45,6 +47,9 @@ struct Arguments {
     /// Market makers exceed their rates, log out and change gateways, in FIX and in the binary protocol.
     #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults", "removals"])]
     makers: bool,
+    /// Two of three hosts are lost, an operator recovers from the third, and one of the two returns.
+    #[arg(long, conflicts_with_all = ["host_faults", "processes", "binary", "network_faults", "removals", "makers"])]
+    recovery: bool,
     /// Instead of exceeding their rates, those in FIX flood the gateways with orders and cancels.
     #[arg(long, requires = "makers")]
     floods: bool,
@@ -78,6 +83,7 @@ fn run(seed: u64, arguments: &Arguments) -> Outcome {
         _ if arguments.network_faults => Plan::with_network_faults(seed),
         _ if arguments.floods => Plan::with_floods(seed),
         _ if arguments.makers => Plan::with_makers(seed),
+        _ if arguments.recovery => Plan::with_recovery(seed),
         _ if arguments.removals => Plan::with_removals(seed),
         _ => Plan::of(seed),
     };
@@ -115,6 +121,7 @@ fn planted(seeds: u64, only: &str) -> ExitCode {
             let plan = match fault {
                 _ if Fault::OF_HOSTS.contains(&fault) => Plan::with_host_faults(seed),
                 _ if Fault::OF_NETWORKS.contains(&fault) => Plan::with_network_faults(seed),
+                Fault::SkipFence => Plan::with_recovery(seed),
                 _ => Plan::of(seed),
             };
             run_plan(plan, false).violation.map(|violation| (seed, violation))
@@ -178,6 +185,8 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         " --makers --floods"
     } else if arguments.makers {
         " --makers"
+    } else if arguments.recovery {
+        " --recovery"
     } else if arguments.removals {
         " --removals"
     } else {
@@ -217,6 +226,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
     let expected = match (arguments.network_faults, arguments.makers) {
         (true, _) => OF_NETWORK_FAULTS,
         _ if arguments.floods => OF_FLOODS,
+        _ if arguments.recovery => OF_RECOVERIES,
         (_, true) => OF_MAKERS,
         _ => INTERESTING,
     };

@@ -46,9 +46,12 @@ impl<W: Workload> Simulation<W> {
         self.quarantine_poison();
         self.give_next_instruction();
         // Loggers that are only away may come back with what they hold. To go on without them would make two
-        // histories.
-        let short =
-            self.quorum_loss().filter(|(_, short)| short.missing.is_empty() && !short.may_end_by_itself());
+        // histories. In a plan with a recovery, the missing one cannot be part of a majority elsewhere.
+        let is_final = |short: &QuorumLoss| match self.plan.recovery {
+            Some(_) => !short.replaced.is_empty() && short.missing.len() <= 1,
+            None => short.missing.is_empty() && !short.may_end_by_itself(),
+        };
+        let short = self.quorum_loss().filter(|(_, short)| is_final(short));
         let Some((at, short)) = short else {
             (self.operator.loss, self.operator.loss_seen) = (None, 0);
             return;

@@ -4,6 +4,7 @@ use crate::faults::{InjectedFault, PlannedFault};
 use crate::net::Quality;
 use crate::raft::RaftTiming;
 use crate::random::Random;
+use crate::recovery::Scenario;
 use crate::zones::{self, HOSTS};
 use node::Configuration;
 use node::configuration::{Durability, ProcessEntry, Standby};
@@ -22,6 +23,9 @@ const ENGINE_SEED: u64 = 0x0065_6E67_696E_6573;
 
 /// Seeds the cluster and the fault of a plan with network faults.
 const NETWORK_SEED: u64 = 0x7A6F_6E65_7300_0000;
+
+/// Seeds the cluster and the scenario of a plan with a recovery.
+const RECOVERY_SEED: u64 = 0x7265_636F_7665_7279;
 
 /// How long syncs take.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,6 +73,8 @@ pub struct Plan {
     pub has_host_faults: bool,
     /// Three hosts have one fault of [`crate::zones`], and no other.
     pub has_network_faults: bool,
+    /// Three hosts go through the scenario of [`crate::recovery`], and have no other faults.
+    pub recovery: Option<Scenario>,
     /// Market makers trade beside the other clients.
     pub has_makers: bool,
     /// Those in FIX send bursts of orders and cancels, which gateways take for a flood.
@@ -132,18 +138,9 @@ impl Plan {
     #[must_use]
     pub fn network_faults(subject: Subject, seed: u64) -> Self {
         let mut random = Random::new(seed ^ NETWORK_SEED);
-        let text = configuration_text(subject, HOSTS, HOSTS, HOSTS, HOSTS, Durability::Synced, &mut random);
+        let text = three_hosts_text(subject, &mut random);
         let (timing, rings) = text.find("[timing]").zip(text.find("[rings]")).expect("it has both sections");
-        let mut text = [&text[..timing], &text[rings..]].concat().replace("\"512B\"", "\"1472B\"");
-        text = text.replace("name = \"logger-3\"\n", "name = \"logger-3\"\nevents = false\n");
-        text += "[[node]]\nname = \"engine-3\"\nid = 30\nrole = \"engine\"\naddress = \"10.0.0.30:2000\"\nmode = \"warm\"\n";
-        text += "[[node]]\nname = \"sequencer-3\"\nid = 31\nrole = \"sequencer\"\naddress = \"10.0.0.31:2000\"\ncommands = \"10.0.0.31:2001\"\n";
-        for host in 1..=HOSTS {
-            let nodes = ["sequencer", "engine", "logger", "gateway", "supervisor"]
-                .map(|role| format!("{role}-{host}"));
-            // Writing to a string does not fail.
-            let _ = writeln!(text, "[[process]]\nname = \"host-{host}\"\nnodes = {nodes:?}");
-        }
+        let text = [&text[..timing], &text[rings..]].concat().replace("\"512B\"", "\"1472B\"");
         let (mut plan, fault) = (Self::with_text(subject, seed, |_| text), zones::plan_fault(&mut random));
         plan.configuration.standby = Standby::Echo;
         // What the supervisors' real log takes with the default timeouts is at most twice this.
@@ -157,6 +154,33 @@ impl Plan {
             fault_period: fault.at.saturating_add(fault.lasts),
             extra_faults: vec![fault],
             has_network_faults: true,
+            ..plan
+        }
+    }
+
+    /// Three hosts, of which an operator gives one up. That one returns at any time.
+    ///
+    /// # Panics
+    /// As [`Plan::of`].
+    #[must_use]
+    pub fn recovery(subject: Subject, seed: u64) -> Self {
+        let mut random = Random::new(seed ^ RECOVERY_SEED);
+        let text = three_hosts_text(subject, &mut random);
+        let mut plan = Self::with_text(subject, seed, |_| text);
+        // The engines' heartbeats would otherwise take most of a run's time.
+        let timing = &mut plan.configuration.timing;
+        (timing.beat, timing.takeover) = (Nanos::from_millis(8), Nanos::from_millis(20));
+        (timing.lead, timing.heartbeat) = (Nanos::from_millis(8), Nanos::from_millis(10));
+        let (scenario, extra_faults, fault_period) =
+            Scenario::plan(plan.configuration.timing.failover, &mut random);
+        let requests = 50;
+        Self {
+            clients: HOSTS,
+            requests,
+            think_time: Nanos(fault_period.0 / u64::from(requests)),
+            fault_period,
+            extra_faults,
+            recovery: Some(scenario),
             ..plan
         }
     }
@@ -239,6 +263,7 @@ impl Plan {
             hide_losses: false,
             has_host_faults: false,
             has_network_faults: false,
+            recovery: None,
             has_makers: false,
             has_floods: false,
             removes_loggers: false,
@@ -246,6 +271,21 @@ impl Plan {
             snapshot_random,
         }
     }
+}
+
+/// The configuration file of three hosts, each with one process that has a node of every role.
+fn three_hosts_text(subject: Subject, random: &mut Random) -> String {
+    let mut text = configuration_text(subject, HOSTS, HOSTS, HOSTS, HOSTS, Durability::Synced, random);
+    text = text.replace("name = \"logger-3\"\n", "name = \"logger-3\"\nevents = false\n");
+    text += "[[node]]\nname = \"engine-3\"\nid = 30\nrole = \"engine\"\naddress = \"10.0.0.30:2000\"\nmode = \"warm\"\n";
+    text += "[[node]]\nname = \"sequencer-3\"\nid = 31\nrole = \"sequencer\"\naddress = \"10.0.0.31:2000\"\ncommands = \"10.0.0.31:2001\"\n";
+    for host in 1..=HOSTS {
+        let nodes =
+            ["sequencer", "engine", "logger", "gateway", "supervisor"].map(|role| format!("{role}-{host}"));
+        // Writing to a string does not fail.
+        let _ = writeln!(text, "[[process]]\nname = \"host-{host}\"\nnodes = {nodes:?}");
+    }
+    text
 }
 
 /// The configuration file of the cluster. Every node has a host of its own.

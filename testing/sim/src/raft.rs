@@ -8,7 +8,7 @@ use crate::workload::Workload;
 use cluster::{ControlLog, ControlRecord, Hearing, Role};
 use std::cell::RefCell;
 use std::rc::Rc;
-use wire::{Nanos, NodeId};
+use wire::{Epoch, Nanos, NodeId};
 
 /// Delays and losses of the supervisors' Raft.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +54,9 @@ pub struct SimulatedRaft {
     /// Members to wake, and when.
     wakes: Vec<(Nanos, usize)>,
     elections: u64,
+    /// The member that an operator has given up. It stays unreachable until its store is emptied.
+    abandoned: Option<usize>,
+    fence: Option<Epoch>,
 }
 
 impl SimulatedRaft {
@@ -73,6 +76,8 @@ impl SimulatedRaft {
             proposed: Vec::new(),
             wakes: Vec::new(),
             elections: 0,
+            abandoned: None,
+            fence: None,
         }
     }
 
@@ -83,6 +88,18 @@ impl SimulatedRaft {
         if lost {
             self.depose();
         }
+    }
+
+    /// Continues without `member`, and with only the first `records` records. No other member may be running.
+    pub fn abandon(&mut self, member: usize, records: usize, fence: Epoch) {
+        (self.abandoned, self.fence) = (Some(member), Some(fence));
+        self.log.truncate(records);
+        self.proposed.clear();
+    }
+
+    /// Lets the abandoned member take part again. Its process must end first.
+    pub fn readmit(&mut self) {
+        self.abandoned = None;
     }
 
     /// Ends the leader's term. The next election succeeds if a majority is reachable.
@@ -247,6 +264,11 @@ impl ControlLog for RaftMember {
     fn voters(&self) -> Vec<NodeId> {
         Vec::new()
     }
+
+    fn fence(&self) -> Option<Epoch> {
+        let raft = self.raft.borrow();
+        raft.fence.filter(|_| raft.abandoned != Some(self.member))
+    }
 }
 
 impl<W: Workload> Simulation<W> {
@@ -296,10 +318,13 @@ impl<W: Workload> Simulation<W> {
     pub(crate) fn update_reachability(&mut self) {
         let members: Vec<_> =
             (0..self.hosts.len()).filter(|at| self.hosts[*at].role == Role::Supervisor).collect();
-        let up: Vec<_> = members
+        let mut up: Vec<_> = members
             .iter()
             .map(|at| self.hosts[*at].process.is_some() && self.hosts[*at].frozen_until <= self.now)
             .collect();
+        if let Some(abandoned) = self.raft.borrow().abandoned {
+            up[abandoned] = false;
+        }
         let reachable = {
             let network = self.network.borrow();
             let linked = |one: usize, other: usize| {
@@ -323,7 +348,7 @@ impl<W: Workload> Simulation<W> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use wire::{Epoch, Incarnation};
+    use wire::Incarnation;
 
     fn raft(members: usize) -> SharedRaft {
         let timing = RaftTiming { hop: Nanos(10), jitter: Nanos(50), election: Nanos(1_000), loss: 0 };

@@ -150,6 +150,7 @@ pub struct Simulation<W: Workload> {
     event_count: u64,
     pub(crate) faults: Vec<PlannedFault>,
     pub(crate) zone_fault: Option<crate::zones::ZoneState>,
+    pub(crate) recovery: crate::recovery::RecoveryState,
     /// The supervisors' decisions, folded from the records of their log.
     pub(crate) control: ControlState,
     pub(crate) applied_records: usize,
@@ -240,6 +241,7 @@ impl<W: Workload> Simulation<W> {
             event_count: 0,
             faults,
             zone_fault: None,
+            recovery: crate::recovery::RecoveryState::default(),
             control: ControlState::default(),
             applied_records: 0,
             elections: 0,
@@ -582,6 +584,8 @@ impl<W: Workload> Simulation<W> {
         if let Err(error) = result {
             let expected = if error.is::<Poisoned>() {
                 Some("engine panicked")
+            } else if self.may_hold_lost_frames(at) && format!("{error:#}").contains("another history") {
+                Some("abandoned process ended")
             } else if error.to_string().contains("of this log is damaged") {
                 Some("logger ended at its damage")
             } else {

@@ -103,6 +103,17 @@ pub const OF_NETWORK_FAULTS: &[(&str, &str)] = &[
     ("gateway reported unserved clients", ""),
 ];
 
+/// All events that a campaign with recoveries must contain.
+pub const OF_RECOVERIES: &[(&str, &str)] = &[
+    ("supervisor abandoned", ""),
+    ("logger wiped", ""),
+    ("operator accepted a loss", ""),
+    ("abandoned host booted", ""),
+    ("abandoned host reconnected", ""),
+    ("abandoned process ended", ""),
+    ("records set aside after an accepted loss", ""),
+];
+
 /// Events that must happen in a campaign with market makers.
 pub const OF_MAKERS: &[(&str, &str)] = &[
     ("maker got a gateway's rejection in a resend", ""),
@@ -190,6 +201,7 @@ pub fn count(what: &'static str) {
             .iter()
             .chain(OF_HOST_FAULTS)
             .chain(OF_NETWORK_FAULTS)
+            .chain(OF_RECOVERIES)
             .chain(OF_MAKERS)
             .chain(OF_FLOODS)
             .chain(ON_REQUEST)

@@ -88,7 +88,7 @@ pub(crate) fn plan_fault(random: &mut Random) -> PlannedFault {
 
 impl<W: Workload> Simulation<W> {
     /// The number of a node's host, from 0.
-    fn zone_of(&self, at: usize) -> usize {
+    pub(crate) fn zone_of(&self, at: usize) -> usize {
         (0..at).filter(|other| self.hosts[*other].role == self.hosts[at].role).count()
     }
 

@@ -23,6 +23,7 @@ impl Supervisor {
             {
                 (ChangeReason::Silent, None)
             }
+            Some(hot) if Some(hot.term) <= self.fencing_term() => (ChangeReason::Requested, None),
             Some(hot) => (self.hot_engine_replacement_reason(now, hot)?, Some((hot.engine, hot.token))),
         };
         let available =
@@ -32,12 +33,19 @@ impl Supervisor {
         let (engine, token) = present.min_by_key(|(node, _)| rank(*node))?;
         let (successor, snapshot_writer) = self.standbys(now, engine, None);
         let after = self.control.hot_engine().map_or(Term(0), |hot| hot.term);
-        let term = Term(after.max(self.highest_known_term(now)).0 + 1);
+        let term =
+            Term(after.max(self.highest_known_term(now)).max(self.fencing_term().unwrap_or_default()).0 + 1);
         Some(ControlRecord::HotEngine {
             after,
             hot: HotEngine { term, engine, token, successor, snapshot_writer },
             why,
         })
+    }
+
+    /// A term above those of all abandoned engines. Terms change about as rarely as epochs, so the number of
+    /// the fencing epoch serves.
+    fn fencing_term(&self) -> Option<Term> {
+        self.fence.map(|epoch| Term(epoch.0))
     }
 
     fn is_with_leading_sequencer(&self, engine: NodeId) -> bool {
@@ -66,10 +74,13 @@ impl Supervisor {
         engines.map(|heartbeat| heartbeat.term).max().unwrap_or_default()
     }
 
-    /// The engine's process token, if the engine is alive, ready and not fenced.
+    /// The engine's process token, if the engine is alive, ready and not fenced, and holds no lost frames.
     fn available_process(&self, now: Nanos, node: NodeId) -> Option<u64> {
         let heartbeat = self.heartbeat_of(now, node)?;
-        (heartbeat.ready && !self.control.is_fenced(node, heartbeat.token)).then_some(heartbeat.token)
+        (heartbeat.ready
+            && !self.may_hold_lost_frames(heartbeat)
+            && !self.control.is_fenced(node, heartbeat.token))
+        .then_some(heartbeat.token)
     }
 
     /// Proposes recording in the control log that a standby engine has taken over as the hot engine by

@@ -18,15 +18,16 @@ pub enum Hearing {
 }
 
 impl Supervisor {
+    /// Whether a node has sent a recent heartbeat. "Recent" means half the failover timeout, so a supervisor
+    /// notices that it is cut off before it declares any node dead.
+    fn is_heard(&self, now: Nanos, node: NodeId) -> bool {
+        self.heartbeats.get(&node).is_some_and(|last| now.since(last.at).0 <= self.timeouts.failover.0 / 2)
+    }
+
     /// Whether a majority of the voters has sent a recent heartbeat. Before the first epoch, the configured
     /// loggers stand in for the voters.
-    ///
-    /// "Recent" means half the failover timeout, so a supervisor notices that it is cut off before it
-    /// declares any node dead.
     pub(super) fn hears_majority(&self, now: Nanos) -> bool {
-        let is_heard = |node: &NodeId| {
-            self.heartbeats.get(node).is_some_and(|last| now.since(last.at).0 <= self.timeouts.failover.0 / 2)
-        };
+        let is_heard = |node: &NodeId| self.is_heard(now, *node);
         let voters = self.control.current_voters();
         if voters.is_empty() {
             let loggers = &self.roster.loggers;
@@ -43,17 +44,30 @@ impl Supervisor {
             && !planted(Fault::LeadWhileDeaf)
     }
 
+    /// Whether a majority of the loggers became reachable less than a failover timeout ago.
+    pub(super) fn hears_only_briefly(&self, now: Nanos) -> bool {
+        self.hearing.is_some_and(|(hears, since)| hears && now.since(since) < self.timeouts.failover)
+    }
+
     /// Returns whether a majority of the loggers is reachable, and the time since that last changed. Every
     /// supervisor calls this once per duty cycle.
     pub fn poll_hearing(&mut self, now: Nanos) -> (Hearing, Nanos) {
         let hears = self.hears_majority(now) || planted(Fault::LeadWhileDeaf);
-        if hears {
-            // Tell the failure detectors that this supervisor can observe heartbeats. They treat any gap
-            // between these calls as a pause and extend their timeouts. That includes time without a
-            // majority, when most hosts may have been busy with the same long-running command.
+        // The failure detectors treat any gap between observations as a pause, and extend their timeouts by
+        // several times its length. Time without a majority counts as a pause, because most hosts may be busy
+        // with the same long-running command. But such a command silences every engine. If one is still
+        // heard, usually the one on this host, the network or the loggers have failed instead.
+        if hears || self.roster.engines.iter().any(|engine| self.is_heard(now, *engine)) {
             let usual_gap = Nanos(self.timeouts.failover.0 / 2).max(Nanos(2 * self.timeouts.announce.0));
             self.sequencer_detector.timeout.observe(now, usual_gap);
             self.engine_detector.timeout.observe(now, usual_gap);
+        }
+        if hears && self.hearing.is_some_and(|(heard, _)| !heard) {
+            // Hosts become reachable again in any order, so the leaders get a whole timeout from now on.
+            if let Some(leader) = &mut self.leader {
+                (leader.last_heartbeat, leader.last_progress) = (now, now);
+            }
+            self.hot_engine_since = now;
         }
         let unchanged = self.hearing.filter(|(before, _)| *before == hears);
         let (_, since) = *self.hearing.insert(unchanged.unwrap_or((hears, now)));

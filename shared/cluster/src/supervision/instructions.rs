@@ -123,11 +123,11 @@ impl Supervisor {
 
     /// Proposes the first pending instruction that can be accepted now.
     pub(super) fn accept_instruction(&self, now: Nanos) -> Option<ControlRecord> {
-        // Each operator command gets the next sequential number. After a restore from a backup, only the
+        // Each operator command gets the next sequential number. After a restore or a recovery, only the
         // leading sequencer knows which numbers the log has already used, so wait for its heartbeat before
         // assigning one.
-        let knows_numbers = self.control.operators().last_command() > 0
-            || self.control.epoch().0 <= 1
+        let knows_numbers = self.fence.is_none()
+            && (self.control.operators().last_command() > 0 || self.control.epoch().0 <= 1)
             || self.leader_heartbeat().is_some_and(|leading| leading.open);
         let mut may_add_command = knows_numbers;
         let instruction = self.open_instructions(now).find(|instruction| {

@@ -39,10 +39,11 @@ impl Supervisor {
             return Some(used.get(&gateway).copied().unwrap_or_default());
         }
         // The leading sequencer has not reported the used numbers. That report is unnecessary if this control
-        // log has already issued the gateway a number, or in epoch 1, which always starts from empty logs. A
+        // log has already issued the gateway a number, or in epoch 1, which always starts from empty logs,
+        // unless a recovery has lost records. A
         // leader on an older release never reports, so the wait also has a timeout.
-        let is_known = self.control.issued_incarnation(gateway).is_some()
-            || self.control.epoch().0 == 1
+        let is_known = self.fence.is_none()
+            && (self.control.issued_incarnation(gateway).is_some() || self.control.epoch().0 == 1)
             || self
                 .open_since
                 .is_some_and(|since| now.since(since).0 >= REPORT_TIMEOUT * self.timeouts.failover.0);

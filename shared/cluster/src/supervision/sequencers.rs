@@ -60,9 +60,15 @@ impl Supervisor {
         {
             return Some(ChangeReason::Stalled);
         }
+        if Some(grant.epoch) <= self.fence {
+            return Some(ChangeReason::Requested);
+        }
         let leads = leader.heartbeat.is_some_and(|heartbeat| heartbeat.open);
         let current = (grant.sequencer, grant.nonce);
-        let other = self.next_sequencer(now, Some(current)).filter(|_| leads);
+        // A leader that hears too few loggers asks to be replaced. Just after an outage of the whole network,
+        // that request is about to be withdrawn.
+        let other =
+            self.next_sequencer(now, Some(current)).filter(|_| leads && !self.hears_only_briefly(now));
         let is_ready = |node| self.heartbeat_of(now, node).is_none_or(|heartbeat| heartbeat.ready);
         let rank = |node| (!is_ready(node), self.preference(now, node));
         if other.is_some_and(|(node, _)| is_ready(node) && rank(node) < rank(grant.sequencer)) {
@@ -91,10 +97,11 @@ impl Supervisor {
     ///
     /// 1. is ready,
     /// 2. is not `failed`,
-    /// 3. operators have promoted, or at least not drained,
-    /// 4. is not on this supervisor's host,
-    /// 5. shares a process with the hot engine,
-    /// 6. has applied the most frames.
+    /// 3. cannot hold frames that were given up,
+    /// 4. operators have promoted, or at least not drained,
+    /// 5. is not on this supervisor's host,
+    /// 6. shares a process with the hot engine,
+    /// 7. has applied the most frames.
     fn next_sequencer(&self, now: Nanos, failed: Option<(NodeId, u64)>) -> Option<(NodeId, u64)> {
         let present = self.roster.sequencers.iter().filter_map(|node| {
             let heartbeat = self.heartbeat_of(now, *node)?;
@@ -111,6 +118,7 @@ impl Supervisor {
                 (
                     heartbeat.ready,
                     is_other,
+                    !self.may_hold_lost_frames(*heartbeat),
                     Reverse(self.preference(now, *node)),
                     is_remote,
                     is_with_hot_engine,
@@ -132,7 +140,7 @@ impl Supervisor {
         let voters = self.control.current_voters();
         let voting = voters.iter().filter(|voter| self.is_present(now, *voter)).count();
         let after = self.control.epoch();
-        let epoch = Epoch(after.max(self.highest_promised).0 + 1);
+        let epoch = Epoch(self.highest_known_epoch().max(self.fence.unwrap_or_default()).0 + 1);
         if !voters.is_empty() && voting >= voters.majority() {
             let cold_start_voters = Vec::new();
             let grant = ControlRecord::Grant { after, epoch, sequencer, nonce, cold_start_voters, why };

@@ -1294,3 +1294,54 @@ fn a_logger_whose_incarnation_is_newer_than_the_control_log_gets_another_one_and
     bench.pass(20);
     assert_eq!(bench.supervisor.control().next_voters().incarnation_of(NodeId(8)), Some(Incarnation(3)));
 }
+
+#[test]
+fn after_a_recovery_the_epoch_and_the_term_move_above_the_fence_once() {
+    let mut bench = Bench::running();
+    bench.grants();
+    for engine in [2, 3] {
+        bench.present(Role::Engine, engine, |present| present.position = place(1, 5));
+    }
+    bench.supervisor.set_fence(Some(Epoch(5_000)));
+    bench.pass(10);
+    bench.lead(6, 5_001, 7, 7);
+    // Engine 2 is still in the old history, where it is further ahead.
+    bench.present(Role::Engine, 2, |present| present.position = place(4, 90));
+    bench.present(Role::Engine, 3, |present| present.position = place(5_001, 7));
+    bench.pass(5 * FAILOVER);
+    assert_eq!(bench.grants(), [(5_001, 6, ChangeReason::Requested)]);
+    let control = bench.supervisor.control();
+    let hot = control.hot_engine().unwrap();
+    assert_eq!((hot.term, hot.engine, hot.successor), (Term(5_001), NodeId(3), None));
+    assert_eq!(control.highest_grant().unwrap().adopted, AdoptedHistory::Whole, "no frame was given up");
+}
+
+#[test]
+fn a_leader_that_stays_cut_off_after_an_outage_gets_one_timeout_and_one_that_returns_late_is_kept() {
+    for returns in [false, true] {
+        let mut bench = Bench::running();
+        let pass = |bench: &mut Bench, time| {
+            for _ in 0..time / 10 {
+                bench.pass(10);
+                bench.supervisor.poll_hearing(Nanos(bench.now));
+            }
+        };
+        pass(&mut bench, 2 * FAILOVER);
+        let (all, leading) = (bench.here.clone(), bench.leading.take());
+        // Sequencer 6, engine 3 and logger 8 are on the supervisor's host.
+        bench.here.retain(|(node, _)| [6, 3, 8].contains(&node.0));
+        pass(&mut bench, 5 * FAILOVER);
+        bench.here = all.iter().copied().filter(|(node, _)| ![1, 2, 4].contains(&node.0)).collect();
+        for (node, heartbeat) in &bench.here {
+            bench.supervisor.handle_message(Nanos(bench.now), *node, &Message::Heartbeat(*heartbeat));
+        }
+        bench.supervisor.poll_hearing(Nanos(bench.now));
+        bench.decided.clear();
+        pass(&mut bench, FAILOVER / 2);
+        if returns {
+            (bench.here, bench.leading) = (all, leading);
+        }
+        pass(&mut bench, FAILOVER);
+        assert_eq!(bench.grants(), if returns { vec![] } else { vec![(2, 6, ChangeReason::Silent)] });
+    }
+}

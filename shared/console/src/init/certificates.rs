@@ -85,5 +85,6 @@ fn read_key(path: &Path) -> anyhow::Result<KeyPair> {
 }
 
 fn write_public(path: &Path, text: &str) -> anyhow::Result<()> {
-    std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))
+    let written = std::fs::write(path, text).and_then(|()| super::secure::share_with_directory_group(path));
+    written.with_context(|| format!("cannot write {}", path.display()))
 }

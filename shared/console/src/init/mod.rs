@@ -92,8 +92,8 @@ pub fn create(path: &Path, text: &str) -> anyhow::Result<()> {
         }
         created => created.with_context(|| format!("cannot create {shown}"))?,
     };
-    file.write_all(text.as_bytes()).with_context(|| format!("cannot write {shown}"))?;
-    Ok(())
+    let written = file.write_all(text.as_bytes()).and_then(|()| secure::share_with_directory_group(path));
+    written.with_context(|| format!("cannot write {shown}"))
 }
 
 /// Parses a host name or IPv4 address from the command line.

@@ -133,13 +133,15 @@ pub fn write_for_nodes(path: &Path, text: &str) -> anyhow::Result<()> {
     written.with_context(|| format!("cannot write {}", path.display()))
 }
 
-/// Makes a secret file group-readable if its directory is setgid. This lets the service read the files that
+/// Makes a file group-readable if its directory is setgid. This lets the service read the files that
 /// root writes into `/etc/lockstep`.
 pub fn share_with_directory_group(file: &Path) -> std::io::Result<()> {
     const SET_GROUP_ID: u32 = 0o2000;
+    const GROUP_MAY_READ: u32 = 0o040;
     let directory = std::path::absolute(file)?.with_file_name(".");
     if directory.metadata()?.permissions().mode() & SET_GROUP_ID != 0 {
-        std::fs::set_permissions(file, Permissions::from_mode(0o640))?;
+        let mode = file.metadata()?.permissions().mode();
+        std::fs::set_permissions(file, Permissions::from_mode(mode | GROUP_MAY_READ))?;
     }
     Ok(())
 }

@@ -73,10 +73,11 @@ impl Probe {
     /// Whether the node can do its work, or why not.
     pub(super) fn readiness(&self) -> Result<&'static str, String> {
         self.liveness()?;
-        if self.slowest_thread().is_none() {
-            return Err("this node is starting, or stopping".to_owned());
-        }
         let problems = self.health.problems();
+        if self.slowest_thread().is_none() {
+            let why = Some(problems.join("; ")).filter(|problems| !problems.is_empty());
+            return Err(why.unwrap_or_else(|| "this node is starting, or stopping".to_owned()));
+        }
         match self.status().map(|status| status.unready()) {
             Some(None) if !problems.is_empty() => Err(problems.join("; ")),
             Some(None) => Ok("ready"),

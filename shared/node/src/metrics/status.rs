@@ -138,12 +138,17 @@ impl StatusCollector {
         Ok(())
     }
 
-    /// Encodes the metrics for faults that do not stop an engine: a failed snapshot, and lost timers.
+    /// Encodes the metrics for faults that do not stop an engine: a failed snapshot, panics and lost timers.
     fn engine_faults(&self, metrics: &mut MetricEncoder<'_>) -> fmt::Result {
         metrics.gauge(
             "lockstep_engine_snapshot_failing",
             "1 if this engine could not write its last snapshot, or could not read it back: `lockstep status` says why.",
             self.probe.health.is_snapshot_failing.load(Ordering::Relaxed),
+        )?;
+        metrics.counter(
+            "lockstep_engine_panics",
+            "A service's requests and timers that panicked, since this engine loaded its state. Each pauses the engine for a rollback.",
+            self.probe.health.panics.load(Ordering::Relaxed),
         )?;
         metrics.counter(
             "lockstep_engine_lost_timers",

@@ -53,7 +53,7 @@ fn a_timer_that_panics_is_counted() {
     log.request(&mut client, b"+\x09\x01");
     pass_a_day(&mut log);
     log.request(&mut client, b"");
-    assert_eq!(log.replica.machine().lost_timers(), 1);
+    assert_eq!((log.replica.machine().lost_timers(), log.replica.machine().panics()), (1, 1));
 }
 
 #[test]

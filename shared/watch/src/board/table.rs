@@ -20,6 +20,10 @@ impl StatusBoard {
         // Writing to a string does not fail, here and below.
         for node in &self.configuration.nodes {
             let _ = match self.nodes.get(&node.id) {
+                _ if self.failure(node.id).is_some() => {
+                    let failure = self.failure(node.id).unwrap_or_default();
+                    writeln!(table, "{:<14} {:<10} PROBLEM: {failure}", node.name, node.role)
+                }
                 None => writeln!(table, "{:<14} {:<10} no report yet", node.name, node.role),
                 Some(known) if now.since(known.heard_at) > SILENCE_TIMEOUT => {
                     let silent = now.since(known.heard_at).0 / 1_000_000_000;

@@ -16,8 +16,10 @@ use model::{Bounds, check};
 /// The most steps for each fault.
 const MAX_STEPS: usize = 20_000_000;
 
-/// Faults in parts that the model lacks: the engine's events, gateways' numbers, disks, clocks, and liveness.
-const NOT_IN_MODEL: [Fault; 12] = [
+/// Faults in parts that the model lacks: the engine's events, gateways' numbers, disks, clocks, the
+/// supervisors' stores, and liveness.
+const NOT_IN_MODEL: [Fault; 13] = [
+    Fault::SkipFence,
     Fault::LeadWhileDeaf,
     Fault::TrustOldDisk,
     Fault::HideUnserved,

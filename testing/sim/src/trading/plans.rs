@@ -134,6 +134,12 @@ close = "08:01:00"
         Self::network_faults(EXCHANGE, seed)
     }
 
+    /// [`Plan::recovery`] for the exchange.
+    #[must_use]
+    pub fn with_recovery(seed: u64) -> Self {
+        Self::recovery(EXCHANGE, seed)
+    }
+
     /// [`Plan::removals`] for the exchange.
     #[must_use]
     pub fn with_removals(seed: u64) -> Self {

@@ -21,6 +21,7 @@ mod placement;
 mod planted;
 #[cfg(lockstep_planted)]
 mod poison;
+mod recovery;
 mod scenarios;
 mod seeds;
 mod zones;

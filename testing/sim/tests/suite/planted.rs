@@ -1,4 +1,4 @@
-//! The simulator fails if a rule against wrong clocks, bit rot or a bad network is taken out.
+//! The simulator fails if a rule against wrong clocks, bit rot, a bad network or an abandoned host is taken out.
 
 use cluster::planted::{Fault, plant};
 use sim::plan::Plan;
@@ -14,10 +14,13 @@ fn each_rule_against_faults_of_hosts_and_networks_is_needed() {
             "each_rule_against_faults_of_hosts_and_networks_is_needed",
         );
     }
-    for fault in Fault::OF_HOSTS.into_iter().chain(Fault::OF_NETWORKS) {
+    for fault in Fault::OF_HOSTS.into_iter().chain(Fault::OF_NETWORKS).chain([Fault::SkipFence]) {
         plant(Some(fault));
-        let plan =
-            if Fault::OF_HOSTS.contains(&fault) { Plan::with_host_faults } else { Plan::with_network_faults };
+        let plan = match fault {
+            Fault::SkipFence => Plan::with_recovery,
+            _ if Fault::OF_HOSTS.contains(&fault) => Plan::with_host_faults,
+            _ => Plan::with_network_faults,
+        };
         let found = (0..300).find_map(|seed| run_plan(plan(seed), false).violation);
         plant(None);
         assert!(found.is_some(), "{fault:?} violates nothing");

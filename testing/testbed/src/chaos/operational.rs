@@ -122,6 +122,7 @@ impl Rounds<'_> {
             }
         }
         let patience = (self.settings.patience.0 / Nanos::SECOND.0).to_string();
+        self.cluster.console(&["recover", "--patience", &patience])?;
         let accept = ["--accept-loss", "--by", "chaos", "--why", "gone on purpose"];
         let output = self.cluster.console(&[&["recover", "--patience", &patience], &accept[..]].concat())?;
         ensure!(output.contains("The loss is accepted"), "lockstep recover says: {output}");

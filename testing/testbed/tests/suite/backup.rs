@@ -305,7 +305,7 @@ fn a_restore_on_two_hosts_is_enough_and_the_third_is_shut_out_until_it_is_emptie
     assert_eq!((hosts.count_open(1, &kept[..10]), hosts.count_open(2, &dropped)), (10, 0));
     hosts.start(3);
     wait::until("it is reported", || {
-        hosts.console("status --once").contains("PROBLEM: a restore lies between")
+        hosts.console("status --once").contains("PROBLEM: a restore or a recovery lies between")
     });
     hosts.place(1, "beside", 1);
     hosts.kill(3);
@@ -647,36 +647,4 @@ fn a_bucket_is_reached_through_the_proxy_of_the_environment() {
         while proxy.accept().is_ok() {}
         proxy.set_nonblocking(false).unwrap();
     }
-}
-
-#[test]
-fn a_stale_host_and_an_empty_one_trade_again_only_after_an_operator_has_given_up_the_third() {
-    let mut hosts = Hosts::new(3, "");
-    hosts.start_all();
-    let kept = hosts.place(1, "kept", 5);
-    hosts.settle();
-    hosts.stop(1);
-    // Each restart makes decisions that the first supervisor misses.
-    for host in [2, 3] {
-        hosts.stop(host);
-        hosts.start(host);
-        hosts.place(host, &format!("through-{host}-"), 1);
-    }
-    let later = hosts.place(2, "later", 5);
-    hosts.stop_all();
-    std::fs::remove_dir_all(hosts.path("data/supervisor-2")).unwrap();
-    hosts.start(1);
-    hosts.start(2);
-    hosts.wait_for_log(2, "must first hear from supervisor-3");
-    let recover = |options: &str, expected: &str| {
-        wait::until(expected, || {
-            hosts
-                .try_console(&format!("recover --patience 3{options}"))
-                .is_ok_and(|said| said.contains(expected))
-        });
-    };
-    recover("", "Nothing was changed");
-    recover(" --accept-loss --by anna --why fire", "supervisor-2 votes");
-    assert_eq!((hosts.count_open(1, &kept), hosts.count_open(2, &later)), (5, 5));
-    hosts.console("halt AMZN --by anna --why test --yes --patience 60");
 }

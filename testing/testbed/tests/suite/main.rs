@@ -58,6 +58,7 @@ mod public_benchmark;
 mod quick_starts;
 mod quickfix;
 mod readers;
+mod recovery;
 mod relay;
 mod sample_client;
 mod schema;

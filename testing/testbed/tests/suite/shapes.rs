@@ -214,7 +214,9 @@ fn up_starts_after_a_crash_of_the_machine_or_names_the_command_and_refuses_to_ru
             lines
                 .find(|line| line.contains("lockstep recover --config cluster.toml --accept-loss"))
                 .expect("and the command");
-            run("recover --accept-loss --by anna --why test --patience 60").unwrap();
+            let accept = || run("recover --accept-loss --by anna --why test --patience 60");
+            assert!(accept().unwrap_err().contains("this loss had not been shown before"));
+            accept().unwrap();
         }
         lines.find(|line| line.contains("takes FIX clients at")).expect("it comes up");
         assert!(run("order list --session CLIENT1").unwrap().contains("before"));

@@ -1,17 +1,17 @@
 //! Detects the loss of the logger quorum from heartbeats, even while no order is waiting to commit. This
 //! module does no I/O.
 
-use cluster::Electorate;
+use crate::electorate::Electorate;
 use std::collections::BTreeMap;
 use wire::{Nanos, NodeId, Seq};
 
 /// Tracks each logger's last heartbeat to tell whether a majority is still alive.
 #[derive(Clone, Debug)]
-pub(crate) struct LoggerQuorum {
+pub struct LoggerQuorum {
     timeout: Nanos,
     heard_at: BTreeMap<NodeId, Nanos>,
     committed: Seq,
-    /// When the timeout last restarted: at the last commit, or when the gateway resumed after a stall of its
+    /// When the timeout last restarted: at the last commit, or when the observer resumed after a stall of its
     /// own.
     counts_from: Nanos,
     checked_at: Nanos,
@@ -19,7 +19,8 @@ pub(crate) struct LoggerQuorum {
 
 impl LoggerQuorum {
     /// Creates a tracker that considers a logger down after `timeout` without a heartbeat.
-    pub(crate) fn new(timeout: Nanos) -> Self {
+    #[must_use]
+    pub fn new(timeout: Nanos) -> Self {
         Self {
             timeout,
             heard_at: BTreeMap::new(),
@@ -29,12 +30,13 @@ impl LoggerQuorum {
         }
     }
 
-    pub(crate) fn handle_heartbeat(&mut self, now: Nanos, logger: NodeId) {
+    /// Handles a logger's heartbeat.
+    pub fn handle_heartbeat(&mut self, now: Nanos, logger: NodeId) {
         self.heard_at.insert(logger, now);
     }
 
     /// Whether too few of the epoch's voters are left to commit anything.
-    pub(crate) fn is_lost(&mut self, now: Nanos, voters: &Electorate, committed: Seq) -> bool {
+    pub fn is_lost(&mut self, now: Nanos, voters: &Electorate, committed: Seq) -> bool {
         if committed > self.committed || now.since(self.checked_at) >= self.timeout {
             (self.committed, self.counts_from) = (committed, now);
         }

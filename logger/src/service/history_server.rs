@@ -6,7 +6,7 @@ use archive::{HistoryServer, HistoryServerSettings, JournalEpoch, SnapshotInfo, 
 use node::configuration::{Configuration, Retain};
 use node::{NodeEntry, Shutdown};
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// Passes the oldest retained snapshot to the maintenance thread. Segments that end before it may be
 /// archived.
@@ -37,6 +37,7 @@ pub(super) fn open(
     configuration: &Configuration,
     node: &NodeEntry,
     event_epoch: JournalEpoch,
+    events_landmarks: Arc<OnceLock<journal::Landmarks>>,
     damage: archive::DamageReports,
 ) -> anyhow::Result<(HistoryServer, ArchiveLimits)> {
     let data = configuration.data_of(node);
@@ -61,6 +62,7 @@ pub(super) fn open(
         log: log.clone(),
         events: configuration.keeps_events(node).then(|| data.join("events")),
         events_epoch: event_epoch,
+        events_landmarks,
         store,
         keep,
         damage,

@@ -26,6 +26,7 @@ use std::iter::once;
 use std::net::SocketAddr;
 use std::os::fd::RawFd;
 use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::{Arc, OnceLock};
 use std::thread::{JoinHandle, Thread};
 use wire::{Nanos, Position};
 
@@ -42,10 +43,20 @@ pub fn open(started: &Started, replayer: engine_state::Replayer) -> anyhow::Resu
     // Start the history server before opening the journals, so that loggers that start together can fetch
     // from each other.
     let (event_epoch, damage) = (JournalEpoch::default(), DamageReports::default());
-    let (service, limits) = history_server::open(configuration, entry, event_epoch.clone(), damage.clone())?;
+    let landmarks = Arc::new(OnceLock::new());
+    let (service, limits) = history_server::open(
+        configuration,
+        entry,
+        event_epoch.clone(),
+        Arc::clone(&landmarks),
+        damage.clone(),
+    )?;
     threads.start("service", shutdown, move |done| history_server::serve(service, done))?;
     let copies = Copies::of(started);
     let (mut node, Syncers { frames, events }) = open::open(started, &copies, replayer)?;
+    if let Some(journal) = node.event_journal() {
+        landmarks.get_or_init(|| journal.landmarks());
+    }
     let loss_watch = LossWatch::new(started);
     loss_watch.stored().into_iter().for_each(|committed| node.set_committed(committed));
     let watch = loss_watch.clone();

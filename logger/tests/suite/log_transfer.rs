@@ -70,6 +70,7 @@ impl Other {
             log,
             events,
             events_epoch: JournalEpoch::default(),
+            events_landmarks: Default::default(),
             store,
             keep: 3,
             on_stored: Box::new(|_| {}),

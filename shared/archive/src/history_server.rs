@@ -17,8 +17,8 @@ use std::fs::File;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 use wire::{Epoch, Outbound, Position, Seq};
@@ -61,6 +61,8 @@ pub struct HistoryServerSettings {
     pub events: Option<PathBuf>,
     /// The epoch in which the event journal was verified against the log.
     pub events_epoch: JournalEpoch,
+    /// The landmarks of the journal of events, once the logger has opened it.
+    pub events_landmarks: Arc<OnceLock<journal::Landmarks>>,
     /// The logger's snapshot directory. No other process may write to it.
     pub store: SnapshotStore,
     /// The number of retained snapshots.
@@ -361,8 +363,9 @@ impl HistoryServerSettings {
         if self.events_epoch.epoch().is_none() {
             return write_message(connection, &Reply::Refused(UNVERIFIED.to_owned()));
         }
-        let found = journal::last_event(events).and_then(|last| {
-            if last < upto { Ok(Err(last)) } else { journal::reports(events, &wanted).map(Ok) }
+        let landmarks = self.events_landmarks.get().cloned().unwrap_or_default();
+        let found = landmarks.last_event(events).and_then(|last| {
+            if last < upto { Ok(Err(last)) } else { landmarks.reports(events, &wanted).map(Ok) }
         });
         match found {
             Ok(Ok(bytes)) => {

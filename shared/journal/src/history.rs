@@ -1,20 +1,19 @@
 //! Reads a journal concurrently with its writer, to serve history to other nodes. [`History`] reads a range
-//! of frames, [`Tail`] follows a growing journal, and [`reports()`] finds the events of individual client
-//! sessions.
+//! of frames, and [`Tail`] follows a growing journal.
 //!
 //! Readers take no locks and use no memory maps. Archived segments are included transparently.
 
 use crate::error::{JournalError, RecordFault, io_at};
 use crate::files;
 use crate::header::{HEADER_LEN, Header, Stream};
+use crate::landmarks::Landmark;
 use crate::segment::{message_len, padded_len};
 use rustix::fs::{Advice, fadvise};
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::ErrorKind;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use wire::{Event, Frame, MAX_MESSAGE_LEN, Outbound, Position, ReportSeq, SessionId, prelude};
+use wire::{Frame, MAX_MESSAGE_LEN, Position, prelude};
 
 /// The maximum number of bytes read and returned at once.
 pub(crate) const PIECE_LEN: usize = 1 << 20;
@@ -169,8 +168,29 @@ impl SegmentCursor {
     /// Creates a cursor that may catch up with the writer of the journal in `dir`. A read that overlaps a
     /// write can see a partial record, so the cursor verifies the checksums of unsynced records and treats a
     /// mismatch as not yet written.
-    fn to_the_end(segment: SegmentFile, dir: &Path) -> Self {
+    pub(crate) fn to_the_end(segment: SegmentFile, dir: &Path) -> Self {
         Self { growing: Some(dir.into()), complete: synced(dir), ..Self::new(segment) }
+    }
+
+    /// Moves the cursor to `landmark`, if the record is really there. Returns whether it is.
+    pub(crate) fn move_to(&mut self, landmark: Landmark) -> Result<bool, JournalError> {
+        let before = std::mem::replace(&mut self.offset, landmark.offset);
+        let bytes = &mut [0; MAX_MESSAGE_LEN][..];
+        let filled = self.fill(bytes)?;
+        let length = if filled < prelude::PRELUDE_LEN { 0 } else { message_len(bytes) };
+        let record = bytes[..filled].get(..length).and_then(|record| prelude::check(record).ok());
+        let is_there = record.is_some_and(|record| { record.number } == landmark.number);
+        if is_there {
+            self.next = landmark.number;
+        } else {
+            self.offset = before;
+        }
+        Ok(is_there)
+    }
+
+    /// Moves the cursor to the segment's first record.
+    pub(crate) fn rewind(&mut self) {
+        (self.offset, self.next) = (HEADER_LEN as u64, self.first());
     }
 
     /// Disables read-ahead once the reader has nearly caught up with the writer. The kernel caches read-ahead
@@ -406,113 +426,6 @@ impl Tail {
         }
     }
 }
-
-/// A range of one client session's events, identified by their per-session report numbers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct ReportRange {
-    /// The client session.
-    pub session: SessionId,
-    /// The exclusive lower bound of the range.
-    pub behind: ReportSeq,
-    /// The inclusive upper bound of the range.
-    pub upto: ReportSeq,
-}
-
-/// The number of the last event in a journal; 0 if it is empty.
-///
-/// # Errors
-/// A file cannot be read, or does not hold the next record.
-pub fn last_event(dir: &Path) -> Result<Outbound, JournalError> {
-    let Some(newest) = files::firsts(dir)?.pop_last() else { return Ok(Outbound(0)) };
-    let Some(segment) = SegmentFile::open(dir, newest, Stream::Events)? else { return Ok(Outbound(0)) };
-    let (mut cursor, mut buffer) = (SegmentCursor::to_the_end(segment, dir), vec![0; PIECE_LEN]);
-    while cursor.read(&mut buffer, u64::MAX)? > 0 {}
-    Ok(Outbound(cursor.next() - 1))
-}
-
-/// Returns those events in the `wanted` ranges that the journal holds, concatenated in journal order.
-///
-/// The search runs backwards from the newest segment. Each session's report numbers have no gaps, so it can
-/// stop as soon as it has found the start of every range.
-///
-/// # Errors
-/// A file cannot be read, or does not hold the next record.
-pub fn reports(dir: &Path, wanted: &[ReportRange]) -> Result<Vec<u8>, JournalError> {
-    // For each session, the report numbers still to be found, as (exclusive start, inclusive end).
-    let mut missing: BTreeMap<SessionId, (ReportSeq, ReportSeq)> = wanted
-        .iter()
-        .filter(|reports| reports.behind < reports.upto)
-        .map(|reports| (reports.session, (reports.behind, reports.upto)))
-        .collect();
-    let mut found: Vec<Vec<u8>> = Vec::new();
-    let mut buffer = vec![0; PIECE_LEN];
-    for first in files::firsts(dir)?.into_iter().rev() {
-        if missing.is_empty() {
-            break;
-        }
-        let Some(segment) = SegmentFile::open(dir, first, Stream::Events)? else { break };
-        found.push(find_in_segment(SegmentCursor::to_the_end(segment, dir), &mut missing, &mut buffer)?);
-    }
-    found.reverse();
-    Ok(found.concat())
-}
-
-/// Returns the wanted events in one segment, and shrinks or removes their ranges in `missing`.
-fn find_in_segment(
-    mut cursor: SegmentCursor,
-    missing: &mut BTreeMap<SessionId, (ReportSeq, ReportSeq)>,
-    buffer: &mut [u8],
-) -> Result<Vec<u8>, JournalError> {
-    let mut found = Vec::new();
-    let mut lowest: BTreeMap<SessionId, ReportSeq> = BTreeMap::new();
-    // The sessions for which the scan has reached the end of the wanted range. Once that holds for all of
-    // them, the rest of the segment is skipped. Without this shortcut, a long resend, which fetches many
-    // small ranges, would read all newer segments in full for each range.
-    let mut passed = BTreeSet::new();
-    while passed.len() < missing.len() {
-        let read = cursor.read(buffer, u64::MAX)?;
-        if read == 0 {
-            break;
-        }
-        let mut rest = &buffer[..read];
-        while let Ok(prelude) = prelude::peek(rest) {
-            let length = usize::from(prelude.length);
-            let (session, report) = wire::event::addressee(rest);
-            if let Some((behind, upto)) = missing.get(&session)
-                && *behind < report
-                && report <= *upto
-            {
-                // Skip a damaged event. The receiver can detect the gap in the report numbers.
-                if Event::read(&rest[..length]).is_ok() {
-                    found.extend_from_slice(&rest[..length]);
-                }
-                lowest.entry(session).or_insert(report);
-            }
-            // Once a session's report number reaches the end of its wanted range, no wanted event can follow
-            // in this segment. Do not conclude that from a very high number: report numbers wrap around to 1
-            // at `ReportSeq::LIMIT`, so lower ones may still follow.
-            if missing.get(&session).is_some_and(|(_, upto)| report >= *upto)
-                && report.0 < ReportSeq::LIMIT.0 / 2
-            {
-                passed.insert(session);
-            }
-            rest = &rest[padded_len(length)..];
-        }
-    }
-    for (session, lowest) in lowest {
-        let (behind, _) = missing[&session];
-        if lowest == behind.next() {
-            missing.remove(&session);
-        } else {
-            missing.insert(session, (behind, ReportSeq(lowest.0 - 1)));
-        }
-    }
-    Ok(found)
-}
-
-/// The former name of [`ReportRange`].
-#[deprecated(note = "renamed to `ReportRange`")]
-pub type Reports = ReportRange;
 
 #[cfg(test)]
 mod tests {

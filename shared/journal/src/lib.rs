@@ -36,10 +36,12 @@ mod file_system;
 mod files;
 mod header;
 mod history;
+mod landmarks;
 #[allow(unsafe_code)]
 mod map;
 mod opening;
 pub mod repair;
+mod reports;
 mod retention;
 mod scan;
 mod scrub;
@@ -53,8 +55,10 @@ pub use error::{HeaderFault, JournalError, RecordFault};
 pub use file_system::{FileSystem, is_cached, mount_identity};
 pub use files::{archived_segment, copy_allocated};
 pub use header::{HEADER_LEN, Header, Stream};
-pub use history::{History, HistoryError, ReportRange, Tail, TailError, holds, last_event, reports};
+pub use history::{History, HistoryError, Tail, TailError, holds};
+pub use landmarks::Landmarks;
 pub use opening::{Opened, Options, Progress, begin_behind};
+pub use reports::{ReportRange, last_event, reports};
 pub use retention::{Damage, EarlierArchive, SetAside, check_front, link_archive, move_archived};
 pub use scan::{Expected, Scanned, ScannedRecord, Stop, scan, scan_with_archive};
 pub use scrub::{SegmentScrub, segments_to_scrub};
@@ -64,7 +68,7 @@ pub use watermark::read as read_watermark;
 pub use writer::{Journal, Records, Stats};
 
 #[allow(deprecated, reason = "the former names stay usable")]
-pub use {history::Reports, scan::Seen};
+pub use {reports::Reports, scan::Seen};
 
 /// The minimum segment length in bytes: one page, because segments are memory-mapped.
 pub const MIN_SEGMENT_LEN: u64 = 4096;

@@ -8,6 +8,7 @@
 use crate::error::{JournalError, RecordFault, io_at};
 use crate::files::{open_to_write, sync_dir};
 use crate::header::{HEADER_LEN, Header, Stream};
+use crate::landmarks::{Landmark, Landmarks};
 use crate::map::SegmentMap;
 use crate::opening::{self, Opened, Options, Progress, begin_segment};
 use crate::segment::{
@@ -36,6 +37,7 @@ pub struct Journal {
     staged: Vec<u8>,
     /// The number of records in `staged`.
     staged_count: u64,
+    landmarks: Landmarks,
     stats: Stats,
 }
 
@@ -102,6 +104,7 @@ impl Journal {
             last: parts.last,
             staged: Vec::with_capacity(MAX_STAGED_BYTES + wire::MAX_MESSAGE_LEN.next_multiple_of(8)),
             staged_count: 0,
+            landmarks: Landmarks::default(),
             stats: Stats::default(),
         };
         Ok((journal, opened))
@@ -178,6 +181,9 @@ impl Journal {
         let active = self.segments.last_mut().expect("there is always one");
         let unsynced = self.last.seq.0.saturating_sub(self.shared.synced()) * mean_len;
         active.map.write_records(active.end, &self.staged, unsynced);
+        let number = self.last.seq.0 + 1 - self.staged_count;
+        let start = Landmark { segment: active.first(), number, offset: active.end as u64 };
+        self.landmarks.handle_written(start, self.staged.len(), active.map.bytes().len());
         active.end += self.staged.len();
         self.stats.records += std::mem::take(&mut self.staged_count);
         self.stats.bytes += self.staged.len() as u64;
@@ -306,6 +312,12 @@ impl Journal {
         &self.shared.dir
     }
 
+    /// Returns a handle with which other threads find recent records without reading a whole segment.
+    #[must_use]
+    pub fn landmarks(&self) -> Landmarks {
+        self.landmarks.clone()
+    }
+
     /// Returns a handle for doing the blocking disk work on another thread. One handle is enough. It keeps
     /// the directory locked until it is dropped.
     #[must_use]
@@ -346,6 +358,7 @@ impl Journal {
     /// merely longer than intended.
     fn truncate_to(&mut self, position: Position) -> Result<(), JournalError> {
         let number = position.seq.0;
+        self.landmarks.clear();
         self.release_archived();
         self.shared.begin_truncation(number).map_err(io_at("lower the watermark in", &self.shared.dir))?;
         let kept = self.segments_up_to(number).max(1);

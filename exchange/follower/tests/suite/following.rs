@@ -74,6 +74,7 @@ impl Logger {
             log: dir.path().join("log"),
             events: Some(dir.path().join("events")),
             events_epoch: events_epoch.clone(),
+            events_landmarks: Arc::default(),
             store: SnapshotStore::open(&dir.path().join("snapshots")).unwrap(),
             keep: 1,
             on_stored: Box::new(|_| {}),

@@ -296,7 +296,9 @@ proptest! {
             wanted.iter().any(|one| one.session == session && one.behind < report && report <= one.upto)
         };
         let expected: Vec<u8> = all.iter().filter(is_wanted).flatten().copied().collect();
-        prop_assert_eq!(reports(dir.path(), &wanted).unwrap(), expected);
+        prop_assert_eq!(&reports(dir.path(), &wanted).unwrap(), &expected);
+        prop_assert_eq!(journal.landmarks().reports(dir.path(), &wanted).unwrap(), expected);
+        prop_assert_eq!(journal.landmarks().last_event(dir.path()).unwrap(), Outbound(all.len() as u64));
     }
 }
 
@@ -312,6 +314,36 @@ fn the_search_reads_no_more_segments_than_needed() {
     let last = ReportRange { session: SessionId(1), behind: ReportSeq(298), upto: ReportSeq(300) };
     assert_eq!(reports(dir.path(), &[last]).unwrap(), all[298..].concat());
     assert!(reports(dir.path(), &[ReportRange { behind: ReportSeq(0), ..last }]).is_err());
+}
+
+#[test]
+fn with_landmarks_recent_events_are_found_without_reading_their_whole_segment() {
+    let dir = tempfile::tempdir().unwrap();
+    let all = events(&[1; 30]);
+    let mut journal = open(dir.path(), Stream::Events).0;
+    append_all(&mut journal, &all);
+    let [file] = &segments(dir.path())[..] else { panic!("the events should fit into one segment") };
+    // A reader that starts at the segment's first record gets no further.
+    let file = std::fs::File::options().write(true).open(file).unwrap();
+    std::os::unix::fs::FileExt::write_all_at(&file, &[0; 8], journal::HEADER_LEN as u64).unwrap();
+    let last = ReportRange { session: SessionId(1), behind: ReportSeq(25), upto: ReportSeq(30) };
+    assert_eq!(reports(dir.path(), &[last]).unwrap(), []);
+    assert_eq!(journal.landmarks().reports(dir.path(), &[last]).unwrap(), all[25..].concat());
+    assert_eq!(journal.landmarks().last_event(dir.path()).unwrap(), Outbound(30));
+}
+
+#[test]
+fn landmarks_of_truncated_events_mislead_no_search() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut journal = open(dir.path(), Stream::Events).0;
+    let landmarks = journal.landmarks();
+    append_all(&mut journal, &events(&[1; 30]));
+    journal.truncate_after(10).unwrap();
+    let all = events(&[[1; 10], [2; 10]].concat());
+    append_all(&mut journal, &all[10..]);
+    let wanted = ReportRange { session: SessionId(2), behind: ReportSeq(0), upto: ReportSeq(10) };
+    assert_eq!(landmarks.reports(dir.path(), &[wanted]).unwrap(), all[10..].concat());
+    assert_eq!(landmarks.last_event(dir.path()).unwrap(), Outbound(20));
 }
 
 #[test]

@@ -90,6 +90,7 @@ fn open(
         log: log.into(),
         events: Some(log.with_file_name("events")),
         events_epoch,
+        events_landmarks: Default::default(),
         store,
         keep: 3,
         on_stored: Box::new(move |head| stored.lock().unwrap().push(head.info.position.seq.0)),

@@ -5,6 +5,7 @@ use crate::exit_watch::ExitWatch;
 use crate::raft::{RaftLog, RaftLogConfig, Timing};
 use crate::tcp_probe::TcpProbe;
 use crate::{InstructionVerifier, SupervisorNode, SupervisorPorts, roster, timeouts};
+use ::node::configuration::Operators;
 use ::node::{Duty, Metrics, Service, Started, StatusPublisher, StreamPosition, Waker};
 use anyhow::Context;
 use backup::{Lineage, Schedule, Waiver};
@@ -105,7 +106,8 @@ impl SupervisorService {
             log,
             status_publisher: StatusPublisher::open(configuration, node)?,
         };
-        if configuration.operators.is_open() {
+        let operators = LiveOperators::watch(configuration, node)?;
+        if operators.current().is_open() {
             tracing::warn!(
                 "no [[operator]] is configured: anyone who can reach the control group can give any operator's command. This \
                  cluster trusts its network"
@@ -114,7 +116,7 @@ impl SupervisorService {
         let verifier = InstructionVerifier::new(
             configuration.schema(),
             configuration.cluster_id(),
-            configuration.operators.clone(),
+            Operators::clone(&operators.current()),
         );
         let mut supervisor =
             SupervisorNode::new(roster(configuration), timeouts(configuration), verifier, ports);
@@ -122,7 +124,6 @@ impl SupervisorService {
         let _tcp_probe = TcpProbe::start(configuration, node, started.clock)
             .context("cannot start the thread that probes TCP")?;
         let backups = Schedule::start(started)?;
-        let operators = LiveOperators::watch(configuration)?;
         report_operators(&started.metrics, operators.clone(), &supervisor.denials);
         Ok(Self {
             node: supervisor,

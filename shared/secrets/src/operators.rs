@@ -3,15 +3,26 @@
 use crate::files::{CHECK_INTERVAL, WatchedFiles};
 use anyhow::Context;
 use cluster::{OperatorPermission, Schema};
-use node::configuration::Operators;
-use node::{Configuration, health};
-use std::path::Path;
+use node::configuration::{OperatorEntry, Operators};
+use node::{Configuration, NodeEntry, health};
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
+
+/// The file in a node's directory which says that the node has run with operators. A configuration that has
+/// lost them by mistake must not open the cluster to everyone at the next start.
+const HAD_OPERATORS: &str = "had-operators";
 
 /// The operators' keys and permissions, from the configuration's `[[operator]]` and `[operators]` sections.
 /// They are reloaded when the file changes.
 #[derive(Clone, Debug)]
-pub struct LiveOperators(Arc<Mutex<Arc<Operators>>>);
+pub struct LiveOperators(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    current: Mutex<Arc<Operators>>,
+    /// The path of [`HAD_OPERATORS`].
+    marker: PathBuf,
+}
 
 impl LiveOperators {
     /// Starts with the operators in `configuration`. A background thread watches its file until the last
@@ -19,8 +30,8 @@ impl LiveOperators {
     ///
     /// # Errors
     /// The thread cannot be started.
-    pub fn watch(configuration: &Configuration) -> anyhow::Result<Self> {
-        let operators = Self(Arc::new(Mutex::new(Arc::new(configuration.operators.clone()))));
+    pub fn watch(configuration: &Configuration, node: &NodeEntry) -> anyhow::Result<Self> {
+        let operators = Self::new(configuration, configuration.data_of(node).join(HAD_OPERATORS));
         let (shared, path) = (Arc::downgrade(&operators.0), configuration.path.clone());
         let schema = configuration.schema();
         let mut changes = WatchedFiles::new(vec![path.clone()]);
@@ -50,10 +61,34 @@ impl LiveOperators {
         Ok(operators)
     }
 
+    fn new(configuration: &Configuration, marker: PathBuf) -> Self {
+        let had_operators = marker.exists() && !configuration.extensions.admits_everyone;
+        let current = in_force(configuration.operators.clone(), had_operators);
+        if let Some(shortage) = current.shortage().filter(|_| configuration.operators.is_open()) {
+            tracing::error!("{shortage}");
+        }
+        let operators = Self(Arc::new(Shared { current: Mutex::new(Arc::new(current)), marker }));
+        operators.note_operators();
+        operators
+    }
+
+    /// Creates the marker file once there is an operator. A full disk must not stop the node.
+    fn note_operators(&self) {
+        let marker = &self.0.marker;
+        if self.current().entries.is_empty() || marker.exists() {
+            return;
+        }
+        let created =
+            marker.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(marker, ""));
+        if let Err(error) = created {
+            tracing::error!(%error, "cannot create {}, so a start without operators would admit everyone", marker.display());
+        }
+    }
+
     /// The most recently loaded operators.
     #[must_use]
     pub fn current(&self) -> Arc<Operators> {
-        Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.0.current.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Reloads the operators from the configuration file. If the file fails validation but its operators can
@@ -62,25 +97,22 @@ impl LiveOperators {
         let loaded = Configuration::load_for(schema, path);
         health::current().set_reload_failing("operators", loaded.is_err());
         match loaded {
-            Ok(configuration) => self.replace(configuration.operators),
+            Ok(configuration) => {
+                self.replace(configuration.operators, configuration.extensions.admits_everyone);
+            }
             Err(error) => match Operators::listed_in(path) {
                 Ok(listed) => {
                     tracing::error!("{error}; until that is corrected, operators lose rights but gain none");
-                    self.replace(common_rights(&self.current(), &listed));
+                    self.replace(common_rights(&self.current(), &listed), false);
                 }
                 Err(_) => tracing::error!("{error}; the operators that were read before stay in force"),
             },
         }
     }
 
-    fn replace(&self, mut read: Operators) {
+    fn replace(&self, read: Operators, admits_everyone: bool) {
         let current = self.current();
-        if read.is_open() && !current.is_open() {
-            // A configuration without operators normally accepts instructions from anyone. Removing the last
-            // operator must not have that effect, so require two signatures for every permission. With no
-            // operators left, no one can provide them.
-            read.two = OperatorPermission::ALL.to_vec();
-        }
+        let read = in_force(read, !admits_everyone && (!current.is_open() || self.0.marker.exists()));
         if read == *current {
             tracing::info!(
                 operators = read.entries.len(),
@@ -91,9 +123,30 @@ impl LiveOperators {
             if let Some(shortage) = read.shortage() {
                 tracing::error!("{shortage}");
             }
-            *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(read);
+            for OperatorEntry { name, key, may } in
+                read.entries.iter().filter(|entry| !current.entries.contains(entry))
+            {
+                let key: String = key
+                    .iter()
+                    .flat_map(|byte| [byte >> 4, byte & 15])
+                    .filter_map(|digit| char::from_digit(digit.into(), 16))
+                    .collect();
+                tracing::warn!(%name, key, ?may, "an operator was added or changed");
+            }
+            *self.0.current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(read);
+            self.note_operators();
         }
     }
+}
+
+/// A configuration without operators normally accepts instructions from anyone. Removing the last operator
+/// must not have that effect, so this then requires two signatures for every permission. With no operators
+/// left, no one can provide them.
+fn in_force(mut read: Operators, had_operators: bool) -> Operators {
+    if read.is_open() && had_operators {
+        read.two = OperatorPermission::ALL.to_vec();
+    }
+    read
 }
 
 /// Reduces `current` to the operators and permissions that are also in `listed`.
@@ -126,7 +179,10 @@ mod tests {
         let cluster = include_str!("../../../deploy/examples/one-machine.toml");
         std::fs::write(&path, cluster).unwrap();
         let schema = Configuration::load(&path).unwrap().schema();
-        let live = LiveOperators(Arc::default());
+        let start =
+            || LiveOperators::new(&Configuration::load(&path).unwrap(), directory.path().join(HAD_OPERATORS));
+        let live = start();
+        assert!(live.current().is_open());
         // The result is the number of operators, whether some are missing, and whether the file is invalid.
         let reload = |tables: &[&str]| {
             std::fs::write(&path, format!("{cluster}\n{}", tables.concat())).unwrap();
@@ -143,5 +199,12 @@ mod tests {
         assert_eq!(reload(&[TWO]), (0, true, true));
         assert_eq!(reload(&[anna, ben, TWO]), (2, false, false));
         assert_eq!(reload(&[]), (0, true, false));
+        assert!(!start().current().is_open(), "a restart does not open the cluster");
+
+        const OPEN: &str = "[operators]\nopen = true\n";
+        assert_eq!(reload(&[anna, OPEN]), (0, true, true), "the setting cannot wait for the last removal");
+        std::fs::write(&path, format!("{cluster}\n{OPEN}")).unwrap();
+        live.reload(schema, &path);
+        assert!(live.current().is_open() && start().current().is_open());
     }
 }

@@ -7,7 +7,7 @@ use super::deposit::TransferArgs;
 use super::limits::{LimitsArgs, RaiseLimitArgs};
 use super::market::{FeeTierArgs, MarketArgs};
 use super::void_hold::VoidHoldArgs;
-use super::{ClusterArgs, Identity, InstructionClient, checks, describe, send_parts};
+use super::{ClusterArgs, Identity, InstructionClient, checks, describe, parts, send_parts};
 use anyhow::{Context, bail, ensure};
 use clap::ValueEnum;
 use cluster::{AdminCommand, OperatorRequest};
@@ -186,6 +186,7 @@ impl<T: clap::Args> WithIdentity<T> {
             }
         })?;
         let mut out = launcher::stdout();
+        let commands = parts::prepare(commands, &client, &mut out)?;
         for order in &commands {
             writeln!(out, "{}", describe::command(order, client.configuration())?)?;
         }
@@ -195,8 +196,8 @@ impl<T: clap::Args> WithIdentity<T> {
         for order in commands {
             requests.push(OperatorRequest::Command(client.with_operator(order, identity)?));
         }
-        let parts = identity.sign_parts(&mut client.monitor, requests)?;
-        send_parts(&mut client, &parts, |client, signed| client.send_command(signed, &mut out))
+        let signed = identity.sign_parts(&mut client.monitor, requests)?;
+        send_parts(&mut client, &signed, |client, signed| client.send_command(signed, &mut out))
     }
 }
 

@@ -6,6 +6,7 @@
 //! | [`client`] | sends a command, and shows its result |
 //! | [`commands`] | the commands of the log that only operators give |
 //! | [`checks`] | whether the cluster can execute a command |
+//! | [`parts`] | checks and orders the parts of one command |
 //! | [`describe`] | commands and their results as text |
 //! | [`deposit`] | deposits and withdrawals |
 //! | [`account`] | what accounts and participants may do in the ledger, and in which cluster an account is |
@@ -23,6 +24,7 @@ mod deposit;
 mod describe;
 mod limits;
 mod market;
+mod parts;
 mod void_hold;
 
 pub(crate) use commands::ExchangeCommand;

@@ -53,8 +53,12 @@ pub fn send_parts(
     }
     for (done, part) in parts.iter().enumerate() {
         client.restart_timers();
-        send(client, part)
-            .with_context(|| format!("{done} of {count} parts are done, and the next one has failed"))?;
+        send(client, part).map_err(|error| {
+            let reason = format!("{error:#}");
+            // Each part reports its failure as if it were the whole command.
+            let reason = if done == 0 { reason } else { reason.replace("; nothing was changed", "") };
+            anyhow!("{done} of {count} parts are done, and the next one has failed: {reason}. Repeat the command to finish it")
+        })?;
     }
     Ok(())
 }

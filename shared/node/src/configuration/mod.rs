@@ -203,6 +203,8 @@ pub struct Extensions {
     pub processes_with_any_threads: Vec<String>,
     /// `cluster.compact_events`: whether gateways ask for compact events.
     pub compact_events: bool,
+    /// `operators.open`: whether anyone may give commands although the cluster once had operators.
+    pub admits_everyone: bool,
     /// The price corridors (allowed price ranges) and auction settings, for each instrument that configures
     /// them.
     #[cfg(feature = "exchange")]

@@ -40,7 +40,7 @@ impl Operators {
             keys.len() < 2
         })?;
         Some(if self.entries.is_empty() {
-            "no [[operator]] is left, so no one can give a command: add one".to_owned()
+            "no [[operator]] is left, so no one can give a command: add one, or set operators.open to admit everyone".to_owned()
         } else {
             format!(
                 "\"{permission}\" needs two operators, and fewer than two may do that: its commands wait until you add an [[operator]]"
@@ -108,6 +108,10 @@ pub(super) fn operators(source: &SourceFile<'_>, file: &File) -> Result<Operator
     if let Some(permission) = two.first().filter(|_| entries.is_empty()) {
         let reason = format!("\"{permission}\" needs two operators, and there is no [[operator]]: add them");
         return Err(source.error_in("operators", "two", reason));
+    }
+    if file.operators.open && !entries.is_empty() {
+        let reason = "it would admit everyone as soon as the last [[operator]] is removed: remove it, or the operators";
+        return Err(source.error_in("operators", "open", reason.to_owned()));
     }
     Ok(Operators { entries, two })
 }

@@ -281,6 +281,9 @@ section! {
     Operators {
         /// The permissions that need a second operator, as in `["recovery"]`.
         two: Vec<OperatorPermission>,
+        /// Lets anyone give commands again in a cluster that once had operators. It cannot be combined with an
+        /// `[[operator]]`.
+        open: bool = false,
     }
 }
 section! {

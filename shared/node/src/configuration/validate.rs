@@ -151,6 +151,7 @@ pub(super) fn configuration(
         instruments: market.instruments,
         extensions: super::Extensions {
             backup: super::archive::backup(&source, &file)?,
+            admits_everyone: file.operators.open,
             fix_proxies: file.fix.proxies.clone(),
             web_proxies: file.web.proxies.clone(),
             web_threads: file.web.threads,

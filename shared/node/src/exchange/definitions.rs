@@ -129,6 +129,31 @@ impl Definitions {
         }
     }
 
+    /// Whether the log already has the account or participant that `command` defines, in the same form.
+    #[must_use]
+    pub fn has_definition(&self, command: &Command<'_>) -> bool {
+        match command {
+            Command::DefineAccount(body) => {
+                self.accounts.get(&{ body.account }) == Some(&{ body.participant })
+            }
+            Command::DefineParticipant(body) => {
+                self.participants.get(&{ body.participant }) == Some(&Some(body.name))
+            }
+            _ => false,
+        }
+    }
+
+    /// The instrument for which `command` sets a limit or a permission, if the log lacks that instrument.
+    #[must_use]
+    pub fn missing_instrument(&self, command: &Command<'_>) -> Option<InstrumentId> {
+        let instrument = match command {
+            Command::SetLimits(body) => body.instrument,
+            Command::SetPermission(body) => body.instrument,
+            _ => return None,
+        };
+        (instrument != InstrumentId::ALL && !self.instruments.contains_key(&instrument)).then_some(instrument)
+    }
+
     /// Sets the CompID of a session; an empty one removes it.
     fn set_comp_id(&mut self, session: SessionId, comp_id: CompId) {
         if let Some(former) = self.comp_ids.remove(&session) {

@@ -132,6 +132,17 @@ fn operators_with_permission_move_money_halt_trading_and_drain_nodes_and_the_log
         assert_eq!(output.contains("was sent before"), is_repeated, "{output}");
     }
 
+    // A limit for an instrument that is not listed opens no account, and a repetition finishes a definition.
+    let unlisted = "[[instrument]]\nid = 77\nsymbol = \"NEW\"\nprice_decimals = 2\ntick = 1\nlot = 1\ncurrency = \"USD\"\nchecks = \"risk\"\n\
+        [[account]]\nid = 78\nparticipant = 1\nlimits = [{ symbol = \"NEW\", order_qty = 10 }]\n";
+    std::fs::write(&extended, std::fs::read_to_string(&config).unwrap() + account + unlisted).unwrap();
+    let define = |number| ["define", "--account", number, "--hand-over", file.to_str().unwrap()];
+    std::fs::remove_file(&file).unwrap();
+    let refused = anna.fails(&extended, &define("78"));
+    assert!(refused.contains("define --instrument NEW") && !file.exists(), "{refused}");
+    assert!(anna.succeeds(&extended, &define("77")).contains("already done"));
+    assert!(cleo.succeeds(&config, &["approve", file.to_str().unwrap()]).contains("Done: set the limits"));
+
     // A halt, and its end.
     anna.succeeds(&config, &["halt", "AMZN"]);
     client.order("halted");

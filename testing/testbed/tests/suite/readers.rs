@@ -84,6 +84,21 @@ fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_ans
     let paid = pay(&key, "old-invoice", "shop", 250);
     pay(&key, "gift", "idle", 50);
     key.write("/holds", &terms("deposit", &treasury(&key), "landlord", 900));
+    key.write("/holds", &terms("advance", &treasury(&key), "landlord", 10));
+    pay(&key, "mistake", "landlord", 3);
+    pay(&key, "slip", "landlord", 4);
+    let fee = json!({"transfer": terms("fee", &treasury(&key), "landlord", 1)});
+    let (reverse, post) = (
+        json!({"reverse": {"transaction_id": "slip"}}),
+        json!({"post": {"hold_id": "advance", "amount": "4"}}),
+    );
+    key.write("/holds", &terms("bail", &treasury(&key), "landlord", 10));
+    let old_writes = [
+        ("/transfers/mistake/reverse", json!({})),
+        ("/groups", json!({"operations": [reverse, fee, post]})),
+        ("/holds/bail/post", json!({"transaction_id": "forfeit", "amount": "6"})),
+    ];
+    old_writes.iter().for_each(|(path, body)| _ = key.write(path, body));
     let others: Vec<_> = (0..200).map(|nth| format!("other-{nth}")).collect();
     others.iter().for_each(|id| _ = pay(&key, id, "other", 1));
     assert_channel_has(&key, &paid["seq"], "other", &others);
@@ -107,6 +122,14 @@ fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_ans
     );
 
     assert_eq!(pay(&key, "old-invoice", "shop", 250)["repeated"], true);
+    for (path, body) in &old_writes {
+        assert_eq!(key.write(path, body)["repeated"], true, "{path}");
+    }
+    let never_grouped = json!({"operations": [{"reverse": {"transaction_id": "mistake"}}, fee]}).to_string();
+    let never_grouped = key.client.request("POST", "/v1/wallet/groups", None, &never_grouped);
+    assert_eq!(code(&never_grouped), (410, "historyRemoved"));
+    let never_reversed = key.client.request("POST", "/v1/wallet/transfers/gift/reverse", None, "{}");
+    assert_eq!(code(&never_reversed), (410, "historyRemoved"));
     pay(&key, "new-invoice", "shop", 7);
     let post = || key.write("/holds/deposit/post", &json!({ "transaction_id": "damage", "amount": "120" }));
     post();
@@ -122,6 +145,22 @@ fn removed_postings_are_an_error_for_every_reader_and_questions_of_today_are_ans
             balance
         );
     }
+
+    key.write("/accounts", &json!({ "account": "tenant" }));
+    pay(&key, "salary", "tenant", 100);
+    for (id, from) in [("rent", "tenant"), ("repair", "tenant"), ("stall", "shop")] {
+        key.write("/holds", &terms(id, from, "landlord", 30));
+    }
+    key.write("/holds/rent/post", &json!({ "amount": "20" }));
+    let holds = key.read("/holds?to_account=landlord&account=tenant");
+    assert_eq!(
+        list(&holds, "holds").iter().map(|hold| &hold["transaction_id"]).collect::<Vec<_>>(),
+        ["repair"]
+    );
+    let table = key.get(&format!("/accounts/tenant/history?format=csv&startTime={yesterday}")).body;
+    let table = table.as_str().unwrap();
+    let changes = table.lines().skip(1).map(|row| dollars(&row.rsplit(',').next().unwrap().into()));
+    assert!(table.contains(",trade_id,balance_change") && changes.sum::<i64>() == 80, "{table}");
 
     // The restart keeps the node from delivering a page that it read before the removal.
     hosts.stop_all();

@@ -341,7 +341,7 @@ pub(crate) struct PostingView {
 
 impl PostingView {
     /// The columns of the CSV format.
-    pub(super) const COLUMNS: [&str; 19] = [
+    pub(super) const COLUMNS: [&str; 20] = [
         "seq",
         "time",
         "account",
@@ -361,7 +361,22 @@ impl PostingView {
         "reversed_by",
         "metadata",
         "trade_id",
+        "balance_change",
     ];
+
+    /// The posting as a row of the CSV format. Its `balance_change` is the change of the available and the
+    /// reserved money together, so that the column sums to the balance.
+    pub(super) fn csv_row(&self) -> impl Serialize {
+        #[derive(Serialize)]
+        struct Row<'a> {
+            #[serde(flatten)]
+            posting: &'a PostingView,
+            balance_change: &'a str,
+        }
+        use PostingType::{Expire, Hold, Send, Void};
+        let is_reservation = matches!(self.kind, Hold | Void | Expire | Send);
+        Row { posting: self, balance_change: if is_reservation { "0" } else { &self.amount } }
+    }
 
     fn of_further(&FurtherEntry { event, movement }: &FurtherEntry, state: &ExchangeState) -> Self {
         let AccountMovement { at, account, currency, kind, amount, balance, trade, .. } = movement;

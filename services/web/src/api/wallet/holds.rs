@@ -38,6 +38,10 @@ pub(crate) struct HoldsPage {
     position: Outbound,
 }
 
+fn is_of_account(hold: &Posting, account: Option<AccountId>) -> bool {
+    account.is_none_or(|account| [hold.account, hold.other].contains(&account))
+}
+
 impl HoldsPage {
     fn new(state: &ExchangeState, holds: Vec<Posting>, next: Option<u64>) -> Result<Self, Problem> {
         if state.wallet.is_partial {
@@ -58,8 +62,7 @@ impl HoldsPage {
             if holds.len() == paging.limit || searched == MAX_SEARCHED {
                 return Self::new(state, holds, Some(number + 1));
             }
-            let is_of_account = account.is_none_or(|account| [hold.account, hold.other].contains(&account));
-            if hold.kind == PostingKind::Hold && is_of_account {
+            if hold.kind == PostingKind::Hold && is_of_account(hold, account) {
                 holds.push(*hold);
             }
         }
@@ -70,6 +73,12 @@ impl HoldsPage {
     pub(crate) fn towards(state: &ExchangeState, payee: AccountId, paging: Paging) -> Result<Self, Problem> {
         let (holds, next) = state.wallet.holds.towards(payee, Outbound(paging.before), paging.limit);
         Self::new(state, holds, next.map(|next| next.0))
+    }
+
+    /// Keeps only the holds from or for `account`, if one is given.
+    pub(super) fn of_account(mut self, account: Option<AccountId>) -> Self {
+        self.holds.retain(|hold| is_of_account(hold, account));
+        self
     }
 
     /// Builds the response. Metadata is private, so it is shown only for the holds that `reader` has placed.

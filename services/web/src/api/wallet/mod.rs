@@ -20,6 +20,7 @@ pub(crate) mod answers;
 pub(super) mod bulk;
 pub(super) mod clusters;
 mod executed;
+mod expired;
 pub(super) mod groups;
 pub(crate) mod holds;
 pub(super) mod links;

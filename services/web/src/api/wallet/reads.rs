@@ -289,7 +289,10 @@ pub(in crate::api) async fn history(
     .await?;
     let answer = match format {
         Format::Json => json(&Postings { postings, next, history: None, moved_to }),
-        Format::Csv => csv::response("history", &PostingView::COLUMNS, &postings, next),
+        Format::Csv => {
+            let rows: Vec<_> = postings.iter().map(PostingView::csv_row).collect();
+            csv::response("history", &PostingView::COLUMNS, &rows, next)
+        }
     };
     Ok(with_position(answer, position))
 }
@@ -443,7 +446,7 @@ pub(in crate::api) async fn holds(
         let find = |name: Option<String>| name.map(|name| own_account(&state, trader, &name)).transpose();
         let reader = owner_of(&state, trader);
         let page = match find(payee)? {
-            Some(payee) => HoldsPage::towards(&state, payee, paging)?,
+            Some(payee) => HoldsPage::towards(&state, payee, paging)?.of_account(find(name)?),
             None => HoldsPage::placed_by(&state, reader, find(name)?, paging)?,
         };
         (page, reader)

@@ -11,7 +11,7 @@ use super::lookup::find_transfer;
 use super::position::catch_up;
 use super::requests::Request;
 use super::submit::{Checker, Fault, Order, submit};
-use super::{clusters, find_own_account, prepare, problems, repeats};
+use super::{clusters, expired, find_own_account, prepare, problems, repeats};
 use crate::answered::AnsweredOrders;
 use crate::api::guard::Trader;
 use crate::api::json;
@@ -169,6 +169,12 @@ impl<'a> Run<'a> {
                     self.operations.extend(chain);
                 }
             },
+            Err(fault) if fault.problem.code == Code::HistoryRemoved => {
+                self.flush().await;
+                // Box the rare case, or its state would enlarge the future of every write.
+                let retry = Box::pin(expired::answer_retry(self.app, self.trader, write)).await;
+                self.set_answer(place, retry.unwrap_or_else(|| Err(write.problem(fault))));
+            }
             Err(fault) => self.set_answer(place, Err(write.problem(fault))),
         }
     }

@@ -16,6 +16,7 @@ tests:
       - {series: 'payments_webhooks_stopped{instance="pay-1"}', values: '0x30'}
       - {series: 'payments_comparison_age_seconds{instance="pay-1"}', values: '80000+60x30'}
       - {series: 'payments_provider_sweeps{instance="pay-1"}', values: '0x30'}
+      - {series: 'payments_books_differ{instance="pay-1"}', values: '0 1 0x28'}
     promql_expr_test:
       - {expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 25m, exp_samples: []}
 
@@ -39,6 +40,7 @@ tests:
       - {series: 'payments_webhooks_stopped{instance="pay-1"}', values: '1x30'}
       - {series: 'payments_comparison_age_seconds{instance="pay-1"}', values: '100000x30'}
       - {series: 'payments_provider_sweeps{instance="pay-1"}', values: '1x30'}
+      - {series: 'payments_books_differ{instance="pay-1"}', values: '1x30'}
     promql_expr_test:
       - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 25m
@@ -50,6 +52,7 @@ tests:
           - {labels: '{alertname="PaymentsMismatches"}', value: 1}
           - {labels: '{alertname="PaymentsNotCompared"}', value: 1}
           - {labels: '{alertname="PaymentsProviderSweeps"}', value: 1}
+          - {labels: '{alertname="PaymentsBooksDiffer"}', value: 1}
 
   - name: nothing was reconciled, for long or ever
     interval: 1m

@@ -18,6 +18,14 @@ groups:
           summary: "{{ $labels.instance }}: a payment should have continued {{ $value | humanizeDuration }} ago"
           description: "The log of the service says what it waits for: the provider, the wallet or the database."
           runbook: "docs/reference/payments.md#when-something-fails"
+      - alert: PaymentsBooksDiffer
+        expr: payments_books_differ == 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }}: pay-outs and refunds wait"
+          description: "The database and the wallet differ after a restore, or cannot be compared. `lockstep payments repair` says why."
+          runbook: "docs/guides/backup-and-restore.md#payments"
       - alert: PaymentsStopped
         expr: payments_stopped > 0
         for: 1m

@@ -15,17 +15,21 @@ mod lists;
 mod pay_ins;
 pub(crate) mod pay_outs;
 pub mod provider_calls;
+mod replay;
 pub mod seller_checks;
 mod set_up;
+mod steps;
 
 use crate::availability::Availability;
+use crate::books::{self, Books, Cause, Effect};
 use crate::database::{Database, DatabaseError, checkouts, recovery};
 use crate::links::Links;
 use crate::policies::Policies;
 use crate::provider::Provider;
 use crate::time::{Time, TimeSource};
-use crate::wallet::Wallet;
+use crate::wallet::HttpWallet;
 pub use catch_up::CatchUp;
+pub(crate) use catch_up::read_provider_lists;
 pub(crate) use events::replay_pages;
 pub use events::{apply, receive};
 use flows::House;
@@ -33,9 +37,9 @@ pub use held::HELD;
 use http_common::client::HttpClient;
 use leases::LEASE;
 use node::Shutdown;
-pub use pay_ins::advance;
 use provider_calls::Pacer;
 pub(crate) use provider_calls::send;
+pub(crate) use replay::replay;
 use seller_checks::CheckedSellers;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -55,6 +59,8 @@ pub const DEBTS: &str = "payments-debts";
 const CONCURRENCY: usize = 64;
 /// The interval for polling the database for due work.
 const PAUSE: Duration = Duration::from_millis(250);
+/// How often the database is compared with the wallet while no money leaves.
+const WATCH_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Whether a name is reserved for the service's own accounts, including the clearing accounts of all
 /// providers.
@@ -87,7 +93,9 @@ pub struct App {
     /// A cache of the sellers that recently passed the check that the wallet can credit them.
     pub checked_sellers: CheckedSellers,
     /// The wallet.
-    pub wallet: Box<dyn Wallet>,
+    pub wallet: HttpWallet,
+    /// Whether the database and the wallet agree.
+    pub books: Books,
     /// Tracks outages of the wallet.
     pub wallet_availability: Arc<Availability>,
     /// The HTTP client for outgoing requests.
@@ -121,6 +129,16 @@ impl App {
         format!("clearing-{}", self.provider_name)
     }
 
+    /// A client for the wallet that records `cause` with its transfers and holds.
+    pub(crate) fn wallet_for(&self, cause: &Cause) -> HttpWallet {
+        self.wallet.with_metadata(cause.to_metadata(self.books.mark()))
+    }
+
+    /// The client for the wallet with which an action with this effect is performed.
+    fn wallet_of(&self, effect: &Effect) -> HttpWallet {
+        effect.operation().map_or_else(|| self.wallet.clone(), |operation| self.wallet_for(&operation.cause))
+    }
+
     fn house(&self) -> House {
         House { clearing: self.clearing() }
     }
@@ -129,6 +147,7 @@ impl App {
 /// Runs the executor loop until shutdown.
 pub async fn run(app: Arc<App>, shutdown: Shutdown) {
     tokio::spawn(catch_up::run(Arc::clone(&app)));
+    tokio::spawn(watch_books(Arc::clone(&app)));
     let places = Arc::new(Semaphore::new(CONCURRENCY));
     let mut last_postings = Time(0);
     while !shutdown.requested() {
@@ -168,13 +187,18 @@ pub async fn run(app: Arc<App>, shutdown: Shutdown) {
         }
         if now.since(last_postings) > Duration::from_secs(5) {
             last_postings = now;
-            if let Err(error) =
-                crate::bookings::sending::send_open(&app.database, &*app.wallet, || app.now()).await
-            {
+            if let Err(error) = crate::bookings::sending::send_open(&app).await {
                 tracing::warn!("corrections wait: {error}");
             }
         }
         let _ = tokio::time::timeout(PAUSE, app.wake.notified()).await;
+    }
+}
+
+async fn watch_books(app: Arc<App>) {
+    loop {
+        tokio::time::sleep(WATCH_INTERVAL).await;
+        books::watch(&app).await;
     }
 }
 

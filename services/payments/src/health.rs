@@ -84,6 +84,11 @@ async fn metrics(State(app): State<Arc<App>>) -> String {
         "1 while a changed certificate cannot be reloaded: the log says why.",
         i64::from(node::health::this_process().is_reload_failing()),
     );
+    gauge(
+        "books_differ",
+        "1 while money waits, because the database and the wallet differ or cannot be compared.",
+        i64::from(app.books.obstacle().is_some()),
+    );
     gauge("database_up", "Whether the database answers.", i64::from(backlog.is_ok()));
     if let Ok((backlog, (webhooks_stopped, webhooks_due), mismatches, compared, reconciled)) = backlog {
         let seconds = |since: Option<Time>| {

@@ -17,6 +17,7 @@
 //!   provider's balance transactions every night
 //! - `database`: SQLite or PostgreSQL
 //! - `shop_webhooks`: webhooks sent to shops
+//! - `books`: notices a restore of the wallet or the database, stops money, and repairs
 //! - `comparison`: the nightly comparison of the database with the wallet
 //! - `bookings`, `account_statement`, `exports`, `spreadsheet`: manual bookings, sellers' statements and CSV
 //!   files
@@ -43,8 +44,7 @@
 //! # Decisions
 //!
 //! - Payments are kept in a SQL database, separate from the cluster's log, because payment teams query it.
-//!   The money itself is in the wallet. If the database loses a transfer, the service finds it again in the
-//!   wallet by its derived id.
+//!   The money itself is in the wallet. Each of the two holds enough to repair the other after a restore.
 //! - A seller's shortfall after a dispute is booked as a debt to an account of the service, not as a negative
 //!   balance. The ledger allows a negative balance only on accounts whose owner may overdraw them with any
 //!   transfer.
@@ -57,6 +57,7 @@ pub mod account_statement;
 mod api;
 pub mod availability;
 pub mod bookings;
+pub mod books;
 pub mod card_numbers;
 pub mod charges;
 pub mod command;

@@ -12,7 +12,7 @@ use crate::staff::access::{self, Staff};
 use crate::staff::{self, Pages};
 use crate::time::{Time, TimeSource};
 use crate::wallet::HttpWallet;
-use crate::{api, comparison, erasure, health, reconciler, server};
+use crate::{api, books, comparison, erasure, health, reconciler, server};
 use anyhow::Context;
 use http_common::client::HttpClient;
 use node::Shutdown;
@@ -64,12 +64,11 @@ pub fn run(
             format!("cannot open {}", settings.database)
         }
     })?;
-    let (app, wallet) = connect(settings, secrets, database, clock)?;
+    let app = connect(settings, secrets, database, clock)?;
     // Create the staff pages before the Tokio runtime, so that they are dropped after it. Their database
     // connections own runtimes too, and Tokio panics if one runtime is dropped inside another.
-    let pages = members.map(|members| {
-        Pages::new(Arc::clone(&app), wallet.clone(), members, &settings.database, tls.is_some())
-    });
+    let pages =
+        members.map(|members| Pages::new(Arc::clone(&app), members, &settings.database, tls.is_some()));
     let runtime =
         tokio::runtime::Builder::new_multi_thread().enable_all().build().context("cannot start threads")?;
     runtime.block_on(async {
@@ -88,7 +87,7 @@ pub fn run(
             tokio::spawn(server::serve(listener, staff::router(pages), tls.clone()));
         }
         if let Some(time) = comparison_time {
-            tokio::spawn(compare_daily(Arc::clone(&app), wallet, time));
+            tokio::spawn(compare_daily(Arc::clone(&app), time));
         }
         tokio::spawn(reconciler::run(Arc::clone(&app), settings.database.clone(), reconciliation_time));
         tokio::spawn(delivery::run(Arc::clone(&app), webhooks));
@@ -115,7 +114,7 @@ pub(crate) fn connect(
     secrets: &Secrets,
     database: Database,
     clock: TimeSource,
-) -> anyhow::Result<(Arc<App>, HttpWallet)> {
+) -> anyhow::Result<Arc<App>> {
     let (mark, links) = Connection::open(&settings.database)?.transaction(|connection| {
         installation::load(
             connection,
@@ -127,12 +126,12 @@ pub(crate) fn connect(
     })?;
     let http = HttpClient::new().context("cannot read the certificates of this host")?;
     let wallet = HttpWallet::new(http.clone(), settings.wallet.url.clone(), secrets.wallet_token.clone());
-    let app = Arc::new(App {
+    Ok(Arc::new(App {
         database,
         provider: Box::new(Stripe::new(
             &secrets.provider_key,
             secrets.webhook_secrets.clone(),
-            mark,
+            mark.clone(),
             links.clone(),
         )),
         provider_name: settings.provider.name.clone(),
@@ -143,7 +142,8 @@ pub(crate) fn connect(
         provider_sweeps: false.into(),
         checked_sellers: CheckedSellers::default(),
         wallet_availability: wallet.availability(),
-        wallet: Box::new(wallet.clone()),
+        wallet,
+        books: books::Books::new(mark),
         http,
         links,
         catch_up: CatchUp::new(clock.now()),
@@ -152,8 +152,7 @@ pub(crate) fn connect(
         policies: settings.policies()?,
         clock,
         wake: Notify::new(),
-    });
-    Ok((app, wallet))
+    }))
 }
 
 /// Opens the database, retrying transient errors in case it is still starting.
@@ -171,7 +170,7 @@ fn open_database(address: &str, shutdown: &Shutdown) -> Result<Database, Databas
 }
 
 /// Compares the database with the wallet each day at `time`, or as soon as possible afterwards.
-async fn compare_daily(app: Arc<App>, wallet: HttpWallet, time: jiff::civil::Time) {
+async fn compare_daily(app: Arc<App>, time: jiff::civil::Time) {
     loop {
         tokio::time::sleep(COMPARISON_INTERVAL).await;
         let now = app.now();
@@ -180,10 +179,10 @@ async fn compare_daily(app: Arc<App>, wallet: HttpWallet, time: jiff::civil::Tim
         let is_due = |planned: Time| {
             now >= planned && last.as_ref().is_ok_and(|last| last.is_none_or(|last| last < planned))
         };
-        if !planned.is_some_and(is_due) {
+        if !planned.is_some_and(is_due) || app.books.obstacle().is_some() {
             continue;
         }
-        match comparison::run(&app.database, &wallet, &app.clearing(), now).await {
+        match books::compare(&app).await {
             Ok(summary) if summary.differences.is_empty() => {
                 tracing::info!(postings = summary.postings, "payments and wallet agree");
             }

@@ -3,16 +3,22 @@
 //! The wallet deduplicates transfers by transaction id. [`WalletAnswer`] therefore separates final rejections
 //! from unknown outcomes, which are safe to retry under the same id.
 
+pub(crate) mod postings;
+
 use crate::availability::Availability;
 use crate::money::{Amount, Currency};
 use crate::provider::Response;
 use crate::time::Time;
-use futures_util::future::BoxFuture;
+use axum::http::HeaderMap;
 use http_common::client::HttpClient;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// The `code` of the service's operations, by which the wallet finds them among its participant's others.
+const CODE: u16 = 20_545;
 
 /// An idempotent transfer between two accounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,6 +80,59 @@ impl LegsTransfer {
             currency,
         }
     }
+
+    /// Creates a transfer with one leg per account, which is the sum of that account's `changes`.
+    pub(crate) fn net(transaction_id: String, changes: &[(String, Amount)], currency: Currency) -> Self {
+        Self::new(transaction_id, net(changes).into_iter().collect(), currency)
+    }
+
+    /// The sum of the credits.
+    pub(crate) fn total(&self) -> Amount {
+        self.legs.iter().map(|(_, amount)| *amount).filter(|amount| !amount.is_negative()).sum()
+    }
+
+    /// The same transfer in the simpler form, if it has two legs.
+    pub(crate) fn to_plain(&self) -> Option<Transfer> {
+        let [one, other] = &self.legs[..] else { return None };
+        let ((from, _), (to, amount)) = if one.1.is_negative() { (one, other) } else { (other, one) };
+        let (transaction_id, currency) = (self.transaction_id.clone(), self.currency);
+        Some(Transfer { transaction_id, from: from.clone(), to: to.clone(), amount: *amount, currency })
+    }
+}
+
+impl Transfer {
+    pub(crate) fn legs(&self) -> [(String, Amount); 2] {
+        [(self.from.clone(), -self.amount), (self.to.clone(), self.amount)]
+    }
+}
+
+/// The sum of the changes for each account, where that is not zero.
+fn net(changes: &[(String, Amount)]) -> BTreeMap<String, Amount> {
+    let mut sums = BTreeMap::<String, Amount>::new();
+    for (account, amount) in changes {
+        *sums.entry(account.clone()).or_default() += *amount;
+    }
+    sums.retain(|_, amount| !amount.is_zero());
+    sums
+}
+
+/// The kinds of request that move or reserve money. A post or void has the id of its hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum OperationKind {
+    Transfer,
+    Hold,
+    Post,
+    Void,
+}
+
+impl OperationKind {
+    /// All kinds with their names in the database.
+    pub(crate) const NAMES: [(Self, &'static str); 4] =
+        [(Self::Transfer, "TRANSFER"), (Self::Hold, "HOLD"), (Self::Post, "POST"), (Self::Void, "VOID")];
+
+    pub(crate) fn ends_hold(self) -> bool {
+        matches!(self, Self::Post | Self::Void)
+    }
 }
 
 /// The state of a hold in the wallet.
@@ -100,8 +159,22 @@ pub struct KnownTransfer {
     pub state: Option<HoldState>,
     /// What each account has received or paid.
     pub legs: Vec<(String, Amount)>,
-    /// When it was requested.
+    /// The currency, unless the request was rejected.
+    pub currency: Option<Currency>,
+    /// When it was requested. For an operation that a repair has sent again, when it was first requested.
     pub at: Time,
+    /// The request's position in the wallet's log.
+    pub position: i64,
+}
+
+/// What the wallet says about an id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Lookup {
+    Known(KnownTransfer),
+    /// The id is unused.
+    Unknown,
+    /// The id is used, but retention has removed its postings.
+    Removed,
 }
 
 /// A wallet request got no response, or a retryable error.
@@ -113,53 +186,16 @@ pub struct NoAnswer {
     pub wait: Option<Duration>,
 }
 
-/// The wallet operations that the payment service uses.
-pub trait Wallet: Send + Sync + Debug {
-    /// Opens an account, if there is none with this name. Success proves that the account belongs to the
-    /// exchange participant that this service acts as. Being able to read the account would not prove that,
-    /// because an API key with custodian rights can read everyone's accounts.
-    fn open_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, WalletAnswer>;
-
-    /// Transfers money.
-    fn transfer<'a>(&'a self, transfer: &'a Transfer) -> BoxFuture<'a, WalletAnswer>;
-
-    /// Transfers money between several accounts atomically.
-    fn transfer_legs<'a>(&'a self, transfer: &'a LegsTransfer) -> BoxFuture<'a, WalletAnswer>;
-
-    /// Transfers the amount, or what is available if that is less. [`Wallet::find`] says how much it was.
-    fn transfer_available<'a>(&'a self, transfer: &'a Transfer) -> BoxFuture<'a, WalletAnswer>;
-
-    /// Reserves money for a transfer until the hold is posted, is voided, or times out.
-    fn hold<'a>(&'a self, transfer: &'a Transfer, timeout: Option<Duration>) -> BoxFuture<'a, WalletAnswer>;
-
-    /// Ends a hold: [`HoldState::Posted`] transfers the money, [`HoldState::Released`] releases it.
-    fn end_hold<'a>(&'a self, transaction_id: &'a str, end: HoldState) -> BoxFuture<'a, WalletAnswer>;
-
-    /// Looks up a transfer or hold by its id. Returns `None` if the wallet has no record of it.
-    fn find<'a>(&'a self, transaction_id: &'a str) -> BoxFuture<'a, Result<Option<KnownTransfer>, NoAnswer>>;
-
-    /// Whether this service's API key can read the account, as its owner or as a custodian.
-    fn has_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, Result<bool, NoAnswer>>;
-
-    /// Checks whether an account is barred from going below zero. If so, returns its account number, which an
-    /// operator needs to grant the overdraft. Returns `None` if the account may be overdrawn or is unknown.
-    fn lacks_overdraft<'a>(&'a self, account: &'a str) -> BoxFuture<'a, Result<Option<u64>, NoAnswer>>;
-
-    /// An account's available balance. `None` if the wallet does not show the account to this service.
-    fn available<'a>(
-        &'a self,
-        account: &'a str,
-        currency: Currency,
-    ) -> BoxFuture<'a, Result<Option<Amount>, NoAnswer>>;
-}
-
-/// A [`Wallet`] that calls a web node's HTTP API.
+/// A client for a web node's HTTP API.
 #[derive(Clone)]
 pub struct HttpWallet {
     http: HttpClient,
     url: String,
     token: String,
     availability: Arc<Availability>,
+    /// The metadata that this client attaches to transfers and holds.
+    metadata: Option<Value>,
+    value_date: Option<Time>,
 }
 
 impl Debug for HttpWallet {
@@ -172,7 +208,17 @@ impl HttpWallet {
     /// Creates a client for the base URL `url` (without a trailing slash) that authenticates with `token`.
     #[must_use]
     pub fn new(http: HttpClient, url: String, token: String) -> Self {
-        Self { http, url, token, availability: Arc::default() }
+        Self { http, url, token, availability: Arc::default(), metadata: None, value_date: None }
+    }
+
+    /// Returns a client that attaches `metadata` to its transfers and holds.
+    pub(crate) fn with_metadata(&self, metadata: Value) -> Self {
+        Self { metadata: Some(metadata), ..self.clone() }
+    }
+
+    /// Makes this client's operations count at an earlier time.
+    pub(crate) fn dated(self, value_date: Time) -> Self {
+        Self { value_date: Some(value_date), ..self }
     }
 
     /// The outage tracker, which every request of this client updates.
@@ -197,10 +243,19 @@ impl HttpWallet {
     }
 
     async fn send(&self, method: &str, path: &str, body: String) -> Result<Response, String> {
+        Ok(self.exchange(method, path, body).await?.0)
+    }
+
+    async fn exchange(
+        &self,
+        method: &str,
+        path: &str,
+        body: String,
+    ) -> Result<(Response, HeaderMap), String> {
         let authorization = format!("Bearer {}", self.token);
         let headers = [("authorization", authorization.as_str()), ("content-type", "application/json")];
-        let answer = self.http.send(method, &format!("{}{path}", self.url), &headers, body).await;
-        self.availability.record(answer.as_ref().ok().map(|response| response.status));
+        let answer = self.http.send_for_headers(method, &format!("{}{path}", self.url), &headers, body).await;
+        self.availability.record(answer.as_ref().ok().map(|(response, _)| response.status));
         answer
     }
 
@@ -223,6 +278,41 @@ impl HttpWallet {
     /// The wallet gave no usable response.
     pub async fn account(&self, name: &str) -> Result<Option<Value>, NoAnswer> {
         self.look_up(&format!("/v1/wallet/accounts/{}", encoded(name))).await
+    }
+
+    /// Sends a transfer or hold with this client's metadata. `legs` is what it asks to move, if that is fixed.
+    async fn execute(&self, path: &str, body: Value, legs: Option<&[(String, Amount)]>) -> WalletAnswer {
+        let mut labelled = body.clone();
+        if let Some(metadata) = &self.metadata {
+            (labelled["metadata"], labelled["code"]) = (metadata.clone(), CODE.into());
+        }
+        if let Some(at) = self.value_date {
+            labelled["value_date"] = at.0.into();
+        }
+        let reason = match self.post(path, labelled).await {
+            WalletAnswer::Refused(reason) if reason.contains("need rules 6") => {
+                match self.post(path, body.clone()).await {
+                    WalletAnswer::Refused(reason) => reason,
+                    answer => return answer,
+                }
+            }
+            WalletAnswer::Refused(reason) => reason,
+            answer => return answer,
+        };
+        if !reason.contains("transactionIdReused") {
+            return WalletAnswer::Refused(reason);
+        }
+        // The wallet compares a retry's metadata too. An earlier release has sent none, and a repair adds a
+        // value date. It is the same operation if it has moved the same money.
+        match self.find(body["transaction_id"].as_str().unwrap_or_default()).await {
+            Ok(Some(known))
+                if known.state.is_some() && legs.is_none_or(|legs| net(legs) == net(&known.legs)) =>
+            {
+                WalletAnswer::Done
+            }
+            Ok(_) => WalletAnswer::Refused(reason),
+            Err(NoAnswer { reason, wait }) => WalletAnswer::Unanswered { reason, wait },
+        }
     }
 
     async fn post(&self, path: &str, body: Value) -> WalletAnswer {
@@ -274,12 +364,14 @@ fn known_transfer(body: &Value) -> Option<KnownTransfer> {
         Some((leg.get("account")?.as_str()?.to_owned(), amount))
     };
     let legs = body.get("legs")?.as_array()?.iter().map(leg).collect::<Option<_>>()?;
-    Some(KnownTransfer { state, legs, at: Time(body.get("time")?.as_i64()?) })
+    let at = Time(body["value_date"].as_i64().or(body["time"].as_i64())?);
+    let currency = body["currency"].as_str().and_then(Currency::from_code);
+    Some(KnownTransfer { state, legs, currency, at, position: body["seq"].as_i64().unwrap_or_default() })
 }
 
 /// Reads an account's available balance, or returns `None` if the response is malformed. The wallet omits
 /// currencies that the account has never held, so a missing entry means zero.
-fn available_balance(account: &Value, currency: Currency) -> Option<Amount> {
+pub(crate) fn available_balance(account: &Value, currency: Currency) -> Option<Amount> {
     let balances = account.get("balances")?.as_array()?;
     match balances.iter().find(|balance| balance["currency"].as_str() == Some(currency.code())) {
         Some(balance) => Amount::parse_truncated(balance["available"].as_str()?).ok(),
@@ -291,71 +383,107 @@ fn malformed() -> NoAnswer {
     NoAnswer { reason: "the wallet's answer is malformed".to_owned(), wait: None }
 }
 
-impl Wallet for HttpWallet {
-    fn open_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, WalletAnswer> {
-        Box::pin(self.post("/v1/wallet/accounts", json!({"account": account})))
+impl HttpWallet {
+    /// Opens an account, if there is none with this name. Success proves that the account belongs to the
+    /// exchange participant that this service acts as. Being able to read the account would not prove that,
+    /// because an API key with custodian rights can read everyone's accounts.
+    pub(crate) async fn open_account(&self, account: &str) -> WalletAnswer {
+        self.post("/v1/wallet/accounts", json!({"account": account})).await
     }
 
-    fn transfer<'a>(&'a self, transfer: &'a Transfer) -> BoxFuture<'a, WalletAnswer> {
-        Box::pin(self.post("/v1/wallet/balance_transfer", transfer_body(transfer)))
+    /// Transfers money.
+    pub(crate) async fn transfer(&self, transfer: &Transfer) -> WalletAnswer {
+        self.execute("/v1/wallet/balance_transfer", transfer_body(transfer), Some(&transfer.legs())).await
     }
 
-    fn transfer_legs<'a>(&'a self, transfer: &'a LegsTransfer) -> BoxFuture<'a, WalletAnswer> {
+    /// Transfers money between several accounts atomically.
+    pub(crate) async fn transfer_legs(&self, transfer: &LegsTransfer) -> WalletAnswer {
         let LegsTransfer { transaction_id, legs, currency } = transfer;
         let leg = |(account, amount): &(String, Amount)| json!({"account": account, "amount": amount.to_text(*currency)});
-        let legs: Vec<Value> = legs.iter().map(leg).collect();
-        let body = json!({"legs": legs, "currency": currency.code(), "transaction_id": transaction_id});
-        Box::pin(self.post("/v1/wallet/transfers", body))
+        let listed: Vec<Value> = legs.iter().map(leg).collect();
+        let body = json!({"legs": listed, "currency": currency.code(), "transaction_id": transaction_id});
+        self.execute("/v1/wallet/transfers", body, Some(legs)).await
     }
 
-    fn transfer_available<'a>(&'a self, transfer: &'a Transfer) -> BoxFuture<'a, WalletAnswer> {
+    /// Transfers the amount, or what is available if that is less. [`Self::find`] says how much it was.
+    pub(crate) async fn transfer_available(&self, transfer: &Transfer) -> WalletAnswer {
         let mut body = transfer_body(transfer);
         body["up_to_available"] = true.into();
-        Box::pin(self.post("/v1/wallet/balance_transfer", body))
+        self.execute("/v1/wallet/balance_transfer", body, None).await
     }
 
-    fn hold<'a>(&'a self, transfer: &'a Transfer, timeout: Option<Duration>) -> BoxFuture<'a, WalletAnswer> {
+    /// Reserves money for a transfer until the hold is posted, is voided, or times out.
+    pub(crate) async fn hold(&self, transfer: &Transfer, timeout: Option<Duration>) -> WalletAnswer {
         let mut body = transfer_body(transfer);
         if let Some(timeout) = timeout {
             body["timeout"] = timeout.as_secs().into();
         }
-        Box::pin(self.post("/v1/wallet/holds", body))
+        self.execute("/v1/wallet/holds", body, Some(&transfer.legs())).await
     }
 
-    fn end_hold<'a>(&'a self, transaction_id: &'a str, end: HoldState) -> BoxFuture<'a, WalletAnswer> {
+    /// Ends a hold: [`HoldState::Posted`] transfers the money, [`HoldState::Released`] releases it.
+    pub(crate) async fn end_hold(&self, transaction_id: &str, end: HoldState) -> WalletAnswer {
         let verb = if end == HoldState::Posted { "post" } else { "void" };
-        Box::pin(
-            async move { self.post(&format!("/v1/wallet/holds/{transaction_id}/{verb}"), json!({})).await },
-        )
+        self.post(&format!("/v1/wallet/holds/{transaction_id}/{verb}"), json!({})).await
     }
 
-    fn find<'a>(&'a self, transaction_id: &'a str) -> BoxFuture<'a, Result<Option<KnownTransfer>, NoAnswer>> {
-        Box::pin(async move {
-            let found = self.look_up(&format!("/v1/wallet/transfers/{transaction_id}")).await?;
-            found.map(|body| known_transfer(&body).ok_or_else(malformed)).transpose()
-        })
+    /// Makes sure that an unused id is never executed.
+    pub(crate) async fn block(&self, transaction_id: &str) -> Result<(), NoAnswer> {
+        let response =
+            self.send("DELETE", &format!("/v1/wallet/transfers/{transaction_id}"), String::new()).await;
+        match response.map_err(|reason| NoAnswer { reason, wait: None })? {
+            // Any other error is final: the id is already used, or the cluster's rules cannot block one.
+            Response { status: status @ (429 | 500..), retry_after: wait, .. } => Err(NoAnswer {
+                reason: format!("the wallet does not block {transaction_id}: {status}"),
+                wait,
+            }),
+            _ => Ok(()),
+        }
     }
 
-    fn has_account<'a>(&'a self, account: &'a str) -> BoxFuture<'a, Result<bool, NoAnswer>> {
-        Box::pin(async move { Ok(self.account(account).await?.is_some()) })
+    /// Looks up a transfer or hold by its id. Returns `None` if the id is unused.
+    pub(crate) async fn find(&self, transaction_id: &str) -> Result<Option<KnownTransfer>, NoAnswer> {
+        let found = self.look_up(&format!("/v1/wallet/transfers/{transaction_id}")).await?;
+        found.map(|body| known_transfer(&body).ok_or_else(malformed)).transpose()
     }
 
-    fn lacks_overdraft<'a>(&'a self, account: &'a str) -> BoxFuture<'a, Result<Option<u64>, NoAnswer>> {
-        Box::pin(async move {
-            let found = self.account(account).await?;
-            Ok(found.filter(|body| body["overdraft"] == false).and_then(|body| body["number"].as_u64()))
-        })
+    /// Like [`Self::find`], but an id whose postings have expired is not an error.
+    pub(crate) async fn look_up_transfer(&self, transaction_id: &str) -> Result<Lookup, NoAnswer> {
+        match self.find(transaction_id).await {
+            Ok(known) => Ok(known.map_or(Lookup::Unknown, Lookup::Known)),
+            Err(answer) if answer.reason == "410 historyRemoved" => Ok(Lookup::Removed),
+            Err(answer) => Err(answer),
+        }
     }
 
-    fn available<'a>(
-        &'a self,
-        account: &'a str,
+    /// Whether this service's API key can read the account, as its owner or as a custodian.
+    pub(crate) async fn has_account(&self, account: &str) -> Result<bool, NoAnswer> {
+        Ok(self.account(account).await?.is_some())
+    }
+
+    /// Checks whether an account is barred from going below zero. If so, returns its account number, which an
+    /// operator needs to grant the overdraft. Returns `None` if the account may be overdrawn or is unknown.
+    pub(crate) async fn lacks_overdraft(&self, account: &str) -> Result<Option<u64>, NoAnswer> {
+        let found = self.account(account).await?;
+        Ok(found.filter(|body| body["overdraft"] == false).and_then(|body| body["number"].as_u64()))
+    }
+
+    /// The status of an account that may not be debited, such as `frozen`. `None` if the account is open, or
+    /// if the wallet does not show it to this service.
+    pub(crate) async fn restriction(&self, account: &str) -> Result<Option<String>, NoAnswer> {
+        let found = self.account(account).await?;
+        Ok(found
+            .and_then(|body| body["status"].as_str().filter(|status| *status != "open").map(str::to_owned)))
+    }
+
+    /// An account's available balance. `None` if the wallet does not show the account to this service.
+    pub(crate) async fn available(
+        &self,
+        account: &str,
         currency: Currency,
-    ) -> BoxFuture<'a, Result<Option<Amount>, NoAnswer>> {
-        Box::pin(async move {
-            let found = self.account(account).await?;
-            found.map(|body| available_balance(&body, currency).ok_or_else(malformed)).transpose()
-        })
+    ) -> Result<Option<Amount>, NoAnswer> {
+        let found = self.account(account).await?;
+        found.map(|body| available_balance(&body, currency).ok_or_else(malformed)).transpose()
     }
 }
 

@@ -214,7 +214,7 @@ impl<'a> Servers<'a> {
         let (control, thread) = Control::start(self.started)?;
         let app = self.app(ApiKeys::default(), None);
         let results = Arc::clone(&self.shared.results);
-        let routes = admin::router(&app, control, results, own, &self.started.metrics)?;
+        let routes = admin::router(&app, control, results, own, self.started)?;
         self.listen(slice::from_ref(&operators), address, routes, Listener::Admin)?;
         Ok([thread, start_server(operators, "admin", &self.started.shutdown)?])
     }

@@ -54,13 +54,15 @@ pub struct Settings {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 enum Entry {
     Account(String),
-    Transfer(wallet::Transfer),
+    Transfer(Box<wallet::Transfer>),
+    /// The wallet has lost everything after this position of its log.
+    WalletRestored(usize),
     /// Everything that one request changed at the provider. A single line makes it atomic, so a crash cannot
     /// separate a refund from its idempotency key.
     Provider(Vec<Change>),
     /// A single change at the provider. Journals written by version 0.2 have one such line per change.
     #[serde(untagged)]
-    Single(Change),
+    Single(Box<Change>),
 }
 
 #[derive(Debug)]
@@ -75,7 +77,8 @@ impl State {
     fn apply(&mut self, entry: Entry) {
         match entry {
             Entry::Account(account) => self.ledger.open(account),
-            Entry::Transfer(transfer) => self.ledger.apply(transfer),
+            Entry::Transfer(transfer) => self.ledger.apply(*transfer),
+            Entry::WalletRestored(position) => self.ledger.restore(position),
             Entry::Provider(changes) => changes.into_iter().for_each(|change| self.provider.apply(change)),
             Entry::Single(change) => self.provider.apply_old(&change),
         }
@@ -158,7 +161,7 @@ impl Sandbox {
             self.with_provider(|_| ());
             let mut state = self.lock();
             while let Some(expired) = state.ledger.next_expiry(self.now()) {
-                state.record(Entry::Transfer(expired));
+                state.record(Entry::Transfer(expired.into()));
             }
         }
     }

@@ -140,6 +140,7 @@ impl Side<'_> {
             ("booking", _) => "manual_booking",
             ("commission" | "held", _) if is_gross => "sale",
             ("refunded-commission" | "refunded-held" | "owed-refund", _) if is_gross => "refund",
+            ("owed-pay-out", _) if is_gross => "pay_out",
             ("returned-commission" | "returned-held", _) if is_gross => "returned_refund",
             (_, HELD) if self.amount.is_negative() => "held",
             (_, HELD) => "released",

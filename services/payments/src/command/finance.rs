@@ -7,14 +7,14 @@ use crate::configuration::Configuration;
 use crate::database::account_statements::{self, Export, Parameters};
 use crate::database::{Connection, Database, DatabaseError, bookings};
 use crate::decisions::{self, DisputeDecision};
-use crate::exports;
+use crate::executor::App;
 use crate::people::{self, open};
-use crate::wallet::HttpWallet;
+use crate::{books, exports, service};
 use anyhow::{Context, bail};
 use clap::{Args, Subcommand};
-use http_common::client::HttpClient;
 use std::path::Path;
 use std::process::ExitCode;
+use std::sync::Arc;
 use tokio::runtime::Runtime;
 
 #[derive(Debug, Subcommand)]
@@ -50,6 +50,24 @@ pub(super) enum Command {
     /// Compares the payment database with the wallet: each transfer must be in both, and each balance must be
     /// the sum of its postings. The exit status is 1 if they differ.
     Compare(ConfigArgs),
+    /// Lists what the wallet or the payment database has lost in a restore, and repairs it with --confirm. It
+    /// can be interrupted and repeated. The exit status is 1 while money waits.
+    Repair(RepairArgs),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct RepairArgs {
+    #[command(flatten)]
+    config: ConfigArgs,
+    /// Carry the repair out. Without this, it is only shown.
+    #[arg(long, requires_all = ["by", "why"])]
+    confirm: bool,
+    /// Who has decided it.
+    #[arg(long, value_name = "NAME", requires = "confirm")]
+    by: Option<String>,
+    /// The reason.
+    #[arg(long, value_name = "REASON", requires = "confirm")]
+    why: Option<String>,
 }
 
 #[derive(Debug, Args)]
@@ -157,6 +175,7 @@ pub(super) fn run(command: Command) -> anyhow::Result<ExitCode> {
         Command::WriteOff(args) => write_off(&args),
         Command::Statement(args) => statement(args),
         Command::Compare(args) => compare(&args.config),
+        Command::Repair(args) => repair(args),
     }
 }
 
@@ -213,24 +232,12 @@ fn write_off(
     Ok(ExitCode::SUCCESS)
 }
 
-/// The runtime and clients for commands that call the wallet.
-struct Books {
-    runtime: Runtime,
-    database: Database,
-    wallet: HttpWallet,
-    clearing: String,
-}
-
-impl Books {
-    fn open(config: &Path) -> anyhow::Result<Self> {
-        let (settings, secrets) = Configuration::load(config)?;
-        Ok(Self {
-            database: Database::open(&settings.database)?,
-            wallet: HttpWallet::new(HttpClient::new()?, settings.wallet.url.clone(), secrets.wallet_token),
-            clearing: format!("clearing-{}", settings.provider.name),
-            runtime: Runtime::new().context("cannot start threads")?,
-        })
-    }
+/// Creates the clients and the runtime for a command that calls the wallet.
+fn connect(config: &Path) -> anyhow::Result<(Arc<App>, Runtime)> {
+    let (settings, secrets) = Configuration::load(config)?;
+    let app =
+        service::connect(&settings, &secrets, Database::open(&settings.database)?, people::system_time())?;
+    Ok((app, Runtime::new().context("cannot start threads")?))
 }
 
 /// Stores the booking that `add` makes, sends it to the wallet, and reports the outcome.
@@ -239,9 +246,10 @@ fn book(
     add: impl FnOnce(&mut Connection, Author, &str) -> Result<Booking, BookingError> + Send + 'static,
 ) -> anyhow::Result<ExitCode> {
     let author = Author::new(&decision.by, &decision.why)?;
-    let Books { runtime, database, wallet, clearing } = Books::open(&decision.config.config)?;
-    let booking = runtime.block_on(database.run(move |connection| add(connection, author, &clearing)))?;
-    let booking = runtime.block_on(sending::send_now(&database, &wallet, booking, people::now))?;
+    let (app, runtime) = connect(&decision.config.config)?;
+    let clearing = app.clearing();
+    let booking = runtime.block_on(app.database.run(move |connection| add(connection, author, &clearing)))?;
+    let booking = runtime.block_on(sending::send_now(&app, booking))?;
     if booking.status == BookingStatus::Rejected {
         bail!("{}", booking.outcome());
     }
@@ -250,11 +258,20 @@ fn book(
 }
 
 fn compare(config: &Path) -> anyhow::Result<ExitCode> {
-    let Books { runtime, database, wallet, clearing } = Books::open(config)?;
-    let compared = runtime.block_on(crate::comparison::run(&database, &wallet, &clearing, people::now()));
+    let (app, runtime) = connect(config)?;
+    let compared = runtime.block_on(books::compare(&app));
     let summary = compared.map_err(|reason| anyhow::anyhow!(reason))?;
     let mut text: String = summary.differences.iter().map(|difference| format!("{difference}\n")).collect();
     text += &format!("{} postings compared, {} differences\n", summary.postings, summary.differences.len());
     print(text.as_bytes())?;
     Ok(if summary.differences.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(EXIT_OPEN) })
+}
+
+fn repair(RepairArgs { config, by, why, .. }: RepairArgs) -> anyhow::Result<ExitCode> {
+    let author = by.zip(why).map(|(by, why)| Author::new(&by, &why)).transpose()?;
+    let (settings, secrets) = Configuration::load(&config.config)?;
+    // A report that cannot be printed is no reason to interrupt a repair.
+    let mut out = |line: String| drop(print((line + "\n").as_bytes()));
+    let do_agree = books::repair::run(&settings, &secrets, people::system_time(), author, &mut out)?;
+    Ok(if do_agree { ExitCode::SUCCESS } else { ExitCode::from(EXIT_OPEN) })
 }

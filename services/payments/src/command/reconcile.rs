@@ -136,7 +136,7 @@ pub(super) fn run(args: &ReconcileArgs) -> anyhow::Result<ExitCode> {
 
 fn fetch(config: &Path, statements: Vec<Statement>, grace_days: i32) -> anyhow::Result<Outcome> {
     let (settings, secrets) = Configuration::load(config)?;
-    let (app, _) = service::connect(
+    let app = service::connect(
         &settings,
         &secrets,
         Database::open(&settings.database)?,

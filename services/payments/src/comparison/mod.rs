@@ -11,7 +11,8 @@ use crate::executor::{BANK, CONVERSIONS, DEBTS, FEES, HELD};
 use crate::money::{Amount, Currency};
 use crate::reconciliation::{Class, Disposition, Mismatch};
 use crate::time::Time;
-use crate::wallet::{HttpWallet, NoAnswer, Wallet};
+use crate::wallet::postings::earliest_available;
+use crate::wallet::{HttpWallet, Lookup, NoAnswer};
 use posting::{Entry, Posting, difference};
 use serde_json::Value as Json;
 use std::collections::BTreeMap;
@@ -216,6 +217,9 @@ pub async fn run(
     }
     let text = |error: DatabaseError| error.to_string();
     let (mut position, mut sums) = database.run(last_state).await.map_err(text)?;
+    if let Some(first) = skip_removed(database, wallet, position, now).await? {
+        (position, sums) = (first, Sums::new());
+    }
     if position > 0 {
         start_new_sums(wallet, &house, position, &mut sums).await?;
     }
@@ -270,6 +274,32 @@ pub async fn run(
     Ok(summary)
 }
 
+/// If the wallet has removed postings after `position`, returns the position from which it has them all. The
+/// entries of the time before cannot be compared any more, and are marked as if they had been.
+async fn skip_removed(
+    database: &Database,
+    wallet: &HttpWallet,
+    position: i64,
+    now: Time,
+) -> Result<Option<i64>, String> {
+    let Err(reason) = wallet.get(&format!("/v1/wallet/postings?after={position}&limit=1")).await else {
+        return Ok(None);
+    };
+    let Some(earliest) = earliest_available(&reason) else { return Err(reason) };
+    let page = wallet.get(&format!("/v1/wallet/postings?startTime={}&limit=1", earliest.0)).await?;
+    let first = page["postings"][0]["seq"].as_i64().or_else(|| page["next"].as_str()?.parse().ok());
+    let first = first
+        .ok_or(format!("the wallet has no postings since {earliest}, and has removed the earlier ones"))?;
+    let began = page["postings"][0]["time"].as_i64().map_or(earliest, Time);
+    tracing::warn!("the wallet has removed its postings before {earliest}, so only later ones are compared");
+    let mark = move |connection: &mut Connection| {
+        let sql = "UPDATE ledger_entry SET compared_at = $2 WHERE compared_at IS NULL AND confirmed_at < $1";
+        connection.execute(sql, &[began.after(GRACE).into(), now.into()])
+    };
+    database.run(mark).await.map_err(|error| error.to_string())?;
+    Ok(Some(first))
+}
+
 fn no_answer(answer: &NoAnswer) -> String {
     format!("the wallet does not answer: {}", answer.reason)
 }
@@ -313,7 +343,12 @@ async fn is_in_both(database: &Database, wallet: &HttpWallet, id: &str, now: Tim
         }
         _ => false,
     };
-    if !is_ours || wallet.find(id).await.map_err(|answer| no_answer(&answer))?.is_none() {
+    if !is_ours
+        || !matches!(
+            wallet.look_up_transfer(id).await.map_err(|answer| no_answer(&answer))?,
+            Lookup::Known(_)
+        )
+    {
         return Ok(false);
     }
     let transfer = wallet.get(&format!("/v1/wallet/transfers/{id}")).await?;

@@ -13,6 +13,9 @@ pub(crate) enum Alert {
     UnknownCheckout,
     /// A refund failed, and its money cannot be returned to any seller.
     Unclaimed,
+    /// The provider reports a dispute's fee in a form that cannot be read. This alert names the dispute in
+    /// place of a checkout.
+    UnreadableFee,
 }
 
 impl Alert {
@@ -20,6 +23,7 @@ impl Alert {
         match self {
             Self::UnknownCheckout => "missing_in_ledger",
             Self::Unclaimed => "missing_in_file",
+            Self::UnreadableFee => "fee",
         }
     }
 
@@ -30,6 +34,9 @@ impl Alert {
             ),
             Self::Unclaimed => format!(
                 "a refund of the checkout {checkout} has failed, and its money is in payments-held: pay the buyer in another way and book that, or book it to payments-fees if a dispute has returned it"
+            ),
+            Self::UnreadableFee => format!(
+                "the fee of the dispute {checkout} cannot be read, so no seller has paid it: look it up at the provider, and book it from the seller to payments-fees"
             ),
         }
     }
@@ -47,7 +54,7 @@ impl Alert {
         let amount = Some(amount.to_text(currency));
         let (in_ledger, in_file) = match self {
             Self::UnknownCheckout => (None, amount),
-            Self::Unclaimed => (amount, None),
+            Self::Unclaimed | Self::UnreadableFee => (amount, None),
         };
         connection.execute(
             "INSERT INTO mismatch (mismatch_id, class, disposition, found_at, happened_on, reference, currency, in_ledger, in_file,

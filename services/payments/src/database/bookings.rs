@@ -7,6 +7,7 @@ use super::stories::{self, Fact};
 use super::{Connection, DatabaseError, Row, debtors, statements};
 use crate::bookings::sending::Outcome;
 use crate::bookings::{Author, Booking, BookingError, BookingStatus, Draft};
+use crate::books::Cause;
 use crate::comparison;
 use crate::ids::uuid_of;
 use crate::time::Time;
@@ -91,8 +92,79 @@ fn closed_already(because: &str) -> BookingError {
     BookingError::Conflict(format!("the mismatch is closed already ({because})"))
 }
 
-fn next_id(mismatch: &str, earlier: &[Booking]) -> String {
-    uuid_of(&["booking", mismatch, &earlier.len().to_string()])
+fn booking_id(mismatch: &str, number: i64) -> String {
+    uuid_of(&["booking", mismatch, &number.to_string()])
+}
+
+/// The number of a mismatch's next booking. After a restore, the numbers of rejected bookings may be missing.
+fn next_number(connection: &mut Connection, mismatch: &str) -> Result<i64, DatabaseError> {
+    let sql = "SELECT MAX(booking_number) FROM booking WHERE mismatch_id = $1";
+    Ok(connection.value::<i64>(sql, &[mismatch.into()])?.map_or(0, |last| last + 1))
+}
+
+/// The cause with which a booking is sent to the wallet.
+pub(crate) fn cause_of(connection: &mut Connection, id: &str) -> Result<Cause, DatabaseError> {
+    let sql = "SELECT b.mismatch_id, m.class, b.reverses FROM booking b JOIN mismatch m ON m.mismatch_id = b.mismatch_id
+               WHERE b.booking_id = $1";
+    let Some(row) = connection.query_one(sql, &[id.into()])? else { return Ok(Cause::Unknown) };
+    Ok(Cause::ManualBooking {
+        mismatch: row.get("mismatch_id")?,
+        class: row.get("class")?,
+        reverses: row.get("reverses")?,
+    })
+}
+
+/// The mismatch about the transfer `id` that staff have closed with a booking, if there is one.
+pub(crate) fn mismatch_booked_for(
+    connection: &mut Connection,
+    id: &str,
+) -> Result<Option<String>, DatabaseError> {
+    let sql = "SELECT DISTINCT m.mismatch_id FROM booking b JOIN mismatch m ON m.mismatch_id = b.mismatch_id
+               WHERE m.reference = $1 AND m.class = 'wallet_differs' AND m.in_file IS NULL AND m.closed_at IS NOT NULL";
+    for mismatch in connection.column::<String>(sql, &[id.into()])? {
+        if last_in_effect(&of_mismatch(connection, &mismatch)?).is_some_and(|last| last.reverses.is_none()) {
+            return Ok(Some(mismatch));
+        }
+    }
+    Ok(None)
+}
+
+/// Stores a booking that the wallet executed at the time `at`, and that a restored database has forgotten. If
+/// the mismatch is forgotten too, a stand-in keeps a later reconciliation from raising it again.
+pub(crate) fn recover(
+    connection: &mut Connection,
+    [mismatch, class]: [&String; 2],
+    transfer: Transfer,
+    reverses: Option<String>,
+    author: Author,
+    at: Time,
+) -> Result<(), DatabaseError> {
+    /// No mismatch has more bookings than this.
+    const MOST_BOOKINGS: i64 = 1000;
+    let (id, currency) = (&transfer.transaction_id, transfer.currency);
+    let Some(number) = (0..MOST_BOOKINGS).find(|number| booking_id(mismatch, *number) == *id) else {
+        return Ok(());
+    };
+    connection.execute(
+        "INSERT INTO mismatch (mismatch_id, class, disposition, found_at, happened_on, reference, currency, in_file, statement_name, explanation)
+         VALUES ($1, $2, 'finance', $3, $4, $5, $6, $7, 'wallet', 'staff booked this mismatch before the database was restored')
+         ON CONFLICT DO NOTHING",
+        &[
+            mismatch.into(),
+            class.into(),
+            at.into(),
+            at.date().to_string().into(),
+            id.into(),
+            currency.code().into(),
+            transfer.amount.to_text(currency).into(),
+        ],
+    )?;
+    let Some(mismatch) = mismatches::lock(connection, mismatch)? else { return Ok(()) };
+    // Staff may have tried another booking since the restore, which the wallet rejected for its used id.
+    connection
+        .execute("DELETE FROM booking WHERE booking_id = $1 AND booking_status = 'REJECTED'", &[id.into()])?;
+    let booking = add(connection, &mismatch, number, transfer, reverses, author, at)?;
+    finish(connection, &booking.transfer, &Outcome::Done, at)
 }
 
 /// Books a transfer that resolves a mismatch, and closes the mismatch. Idempotent: a repeated request returns
@@ -121,8 +193,9 @@ pub fn book(
         };
         return last_in_effect(&earlier).filter(is_repeated).cloned().ok_or_else(|| closed_already(because));
     }
-    let transfer = draft.transfer(suggested, &mismatch, clearing, next_id(&mismatch.id, &earlier))?;
-    let booking = add(connection, &mismatch, earlier.len(), transfer, None, author, now)?;
+    let number = next_number(connection, &mismatch.id)?;
+    let transfer = draft.transfer(suggested, &mismatch, clearing, booking_id(&mismatch.id, number))?;
+    let booking = add(connection, &mismatch, number, transfer, None, author, now)?;
     close_by(connection, &booking, now)?;
     Ok(booking)
 }
@@ -166,9 +239,10 @@ pub fn reverse(
         BookingStatus::Done => {}
     }
     let Transfer { from, to, amount, currency, .. } = booking.transfer.clone();
-    let transaction_id = next_id(&mismatch.id, &earlier);
+    let number = next_number(connection, &mismatch.id)?;
+    let transaction_id = booking_id(&mismatch.id, number);
     let transfer = Transfer { transaction_id, from: to, to: from, amount, currency };
-    Ok(add(connection, &mismatch, earlier.len(), transfer, Some(id.to_owned()), author, now)?)
+    Ok(add(connection, &mismatch, number, transfer, Some(id.to_owned()), author, now)?)
 }
 
 /// Closes a mismatch that needs no transfer. Call it in a transaction.
@@ -192,7 +266,7 @@ fn close_by(connection: &mut Connection, booking: &Booking, now: Time) -> Result
 fn add(
     connection: &mut Connection,
     mismatch: &StoredMismatch,
-    number: usize,
+    number: i64,
     transfer: Transfer,
     reverses: Option<String>,
     author: Author,
@@ -206,7 +280,7 @@ fn add(
         &[
             transaction_id.into(),
             (&mismatch.id).into(),
-            i64::try_from(number).unwrap_or(i64::MAX).into(),
+            number.into(),
             reverses.clone().into(),
             from.into(),
             to.into(),

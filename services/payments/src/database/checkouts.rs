@@ -421,6 +421,11 @@ pub fn of_order(connection: &mut Connection, order: &str) -> Result<Option<Strin
     connection.value("SELECT checkout_id FROM payment_order WHERE payment_order_id = $1", &[order.into()])
 }
 
+/// The seller of a payment order.
+pub(crate) fn seller_of(connection: &mut Connection, order: &str) -> Result<Option<String>, DatabaseError> {
+    connection.value("SELECT seller_account FROM payment_order WHERE payment_order_id = $1", &[order.into()])
+}
+
 /// The checkout id for the provider's payment id.
 ///
 /// # Errors

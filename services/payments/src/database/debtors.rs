@@ -3,6 +3,7 @@
 use super::ledger_entries::{self, LedgerEntry};
 use super::values::progress;
 use super::{Connection, DatabaseError, Row, Value};
+use crate::books::cause::debtor_id;
 use crate::dispute::debt::Debtor;
 use crate::dispute::shortfalls::{Returned, Shortfall, Shortfalls};
 use crate::executor::{DEBTS, FEES};
@@ -62,6 +63,12 @@ pub fn load(
         &[account.into(), currency.code().into()],
     )?;
     row.as_ref().map(debtor_of).transpose()
+}
+
+/// The account that a cause in the wallet names by this id.
+pub(crate) fn account_of(connection: &mut Connection, id: &str) -> Result<Option<String>, DatabaseError> {
+    let accounts = connection.column::<String>("SELECT account FROM debtor", &[])?;
+    Ok(accounts.into_iter().find(|account| debtor_id(account) == id))
 }
 
 /// Stores a debtor, and books ledger entries for what was collected or written off since `before`.

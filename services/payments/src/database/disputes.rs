@@ -2,7 +2,8 @@
 
 use super::ledger_entries::{self, LedgerEntry};
 use super::values::progress;
-use super::{Connection, DatabaseError, Row, Value, debtors};
+use super::{Connection, DatabaseError, Row, Value, debtors, wallet_operations};
+use crate::books::cause::{Cause, Payer};
 use crate::dispute::shortfalls::Returned;
 use crate::dispute::{Cost, Dispute, Part, PartState, Transaction, divide};
 use crate::executor::{DEBTS, FEES};
@@ -340,6 +341,43 @@ pub fn locate(
         parts.retain(|part| !part.total().is_zero());
     }
     Ok(Some((id, parts)))
+}
+
+/// The parts of a dispute's original split (`assignment` 0) or of its next assignment, according to the causes
+/// of its forgotten transfers. A split depends on the refunds at its time, so a restored database may compute
+/// another one. Returns `None` unless the causes account for the whole dispute.
+pub(crate) fn recorded_parts(
+    connection: &mut Connection,
+    dispute: &Dispute,
+    assignment: u32,
+) -> Result<Option<Vec<Part>>, DatabaseError> {
+    let causes = wallet_operations::forgotten_causes(connection, &dispute.id)?;
+    let Some(id) = super::checkouts::of_payment(connection, &dispute.payment)? else { return Ok(None) };
+    let Some(checkout) = super::checkouts::load(connection, &id)?.filter(|_| !causes.is_empty()) else {
+        return Ok(None);
+    };
+    // An assignment makes no transfer for a payer whose share it leaves as it was.
+    let mut parts: Vec<Part> = dispute.payers().cloned().collect();
+    for cause in causes {
+        let Cause::Dispute(cause) = cause else { continue };
+        let Some((amount, fee)) = cause.shares().filter(|_| cause.assignment() == assignment) else {
+            continue;
+        };
+        let (order, is_commission) = (checkout.order(&cause.order), cause.payer == Payer::Marketplace);
+        let account = match order {
+            Some(order) if is_commission => order.commission.as_ref().map(|commission| &*commission.account),
+            Some(order) => Some(&*order.seller),
+            None => cause.order.is_empty().then_some(FEES),
+        };
+        let Some(account) = account else { return Ok(None) };
+        let part = Part { is_commission, ..Part::new(&cause.order, account, amount, fee) };
+        match parts.iter_mut().find(|known| known.is_same_payer(&part)) {
+            Some(known) => *known = part,
+            None => parts.push(part),
+        }
+    }
+    parts.retain(|part| !part.total().is_zero());
+    Ok((parts.iter().map(|part| part.amount).sum::<Amount>() == dispute.amount).then_some(parts))
 }
 
 /// For each account's share of a dispute, how much of that share the account has also refunded to the buyer,

@@ -4,6 +4,7 @@
 use super::{Connection, DatabaseError, Row};
 use crate::money::{Amount, Currency};
 use crate::time::Time;
+use crate::wallet::LegsTransfer;
 
 /// Money that goes from one account to another.
 #[derive(Clone, Debug)]
@@ -77,6 +78,25 @@ pub(super) fn withdraw(connection: &mut Connection, id: &str) -> Result<(), Data
     connection
         .execute("DELETE FROM ledger_entry WHERE entry_id = $1 AND confirmed_at IS NULL", &[id.into()])?;
     Ok(())
+}
+
+/// Whether an entry, confirmed or not, has this transfer id.
+pub(crate) fn has_transfer(connection: &mut Connection, id: &str) -> Result<bool, DatabaseError> {
+    Ok(connection.count("SELECT COUNT(*) FROM ledger_entry WHERE transaction_id = $1", &[id.into()])? > 0)
+}
+
+/// What the confirmed entries say that a transfer has moved. `None` if it has none.
+pub(crate) fn movement(connection: &mut Connection, id: &str) -> Result<Option<LegsTransfer>, DatabaseError> {
+    let rows = connection.query(
+        "SELECT debit_account, credit_account, amount, currency FROM ledger_entry WHERE transaction_id = $1 AND confirmed_at IS NOT NULL",
+        &[id.into()],
+    )?;
+    let mut changes = Vec::new();
+    for row in &rows {
+        let amount: Amount = row.get("amount")?;
+        changes.extend([(row.get("debit_account")?, -amount), (row.get("credit_account")?, amount)]);
+    }
+    rows.first().map(|row| Ok(LegsTransfer::net(id.to_owned(), &changes, row.get("currency")?))).transpose()
 }
 
 /// Locks the sales of `account` until the transaction ends, so that concurrent payments decide one at a time

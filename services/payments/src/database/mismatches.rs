@@ -102,6 +102,43 @@ pub fn lock(connection: &mut Connection, id: &str) -> Result<Option<StoredMismat
     row.as_ref().map(mismatch_of).transpose()
 }
 
+/// A difference that a restore has left. While its mismatch is open, money waits.
+#[derive(Debug)]
+pub(crate) struct RestoreMismatch<'a> {
+    pub(crate) id: &'a str,
+    pub(crate) reference: &'a str,
+    pub(crate) at: Time,
+    pub(crate) currency: Currency,
+    /// The amounts in the database and in the wallet.
+    pub(crate) amounts: [Option<Amount>; 2],
+    pub(crate) explanation: String,
+}
+
+/// Stores a mismatch after a restore, or updates its explanation.
+pub(crate) fn raise_after_restore(
+    connection: &mut Connection,
+    RestoreMismatch { id, reference, at, currency, amounts, explanation }: &RestoreMismatch<'_>,
+    now: Time,
+) -> Result<(), DatabaseError> {
+    let [in_database, in_wallet] = amounts.map(|amount| amount.map(|amount| amount.to_text(*currency)));
+    connection.execute(
+        "INSERT INTO mismatch (mismatch_id, class, disposition, found_at, happened_on, reference, currency, in_ledger, in_file, statement_name,
+         explanation) VALUES ($1, 'wallet_differs', 'finance', $2, $3, $4, $5, $6, $7, 'restore', $8)
+         ON CONFLICT (mismatch_id) DO UPDATE SET explanation = excluded.explanation",
+        &[
+            (*id).into(),
+            now.into(),
+            at.date().to_string().into(),
+            (*reference).into(),
+            currency.code().into(),
+            in_database.into(),
+            in_wallet.into(),
+            explanation.into(),
+        ],
+    )?;
+    Ok(())
+}
+
 /// Opens a closed mismatch again.
 pub(super) fn reopen(connection: &mut Connection, id: &str) -> Result<(), DatabaseError> {
     connection.execute(

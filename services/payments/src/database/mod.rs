@@ -12,6 +12,8 @@
 //! | `pay_outs`, `disputes`, `debtors` | loading and storing pay-outs, disputes and debts |
 //! | `account_checks` | identity checks, and the totals that accounts have received |
 //! | `ledger_entries` | the service's record of its wallet transfers |
+//! | `wallet_operations`, `earlier_operations`, `wallet_bookmark` | what both stores are known to have |
+//! | `advances` | what reconciliations had booked before a restore |
 //! | `rows`, `values` | conversions between columns and Rust types |
 //! | `reconciliations`, `statements` | reconciliation history, mismatches and postings |
 //! | `installation`, `readings` | this installation's mark and key; watermarks of the provider's lists |
@@ -25,6 +27,7 @@
 pub mod account_checks;
 pub mod account_statements;
 mod address;
+pub(crate) mod advances;
 pub(crate) mod alerts;
 pub mod bookings;
 pub mod checkouts;
@@ -32,6 +35,7 @@ pub mod connected_accounts;
 pub mod connection;
 pub mod debtors;
 pub mod disputes;
+pub(crate) mod earlier_operations;
 pub(crate) mod installation;
 pub mod ledger_entries;
 pub mod migrations;
@@ -50,6 +54,8 @@ pub mod statements;
 pub mod stories;
 mod tls;
 pub(crate) mod values;
+pub(crate) mod wallet_bookmark;
+pub(crate) mod wallet_operations;
 mod workers;
 
 pub use connection::{Connection, Value};

@@ -76,7 +76,7 @@ pub fn caller(connection: &mut Connection, id: &str) -> Result<Option<String>, D
 /// A query failed, or a row has invalid values.
 pub fn load(connection: &mut Connection, id: &str) -> Result<Option<PayOut>, DatabaseError> {
     let row = connection.query_one(
-        "SELECT pay_out_id, account, amount, currency, destination, hold_state, is_returned, is_refused, refused_returns, provider_state,
+        "SELECT pay_out_id, account, amount, currency, destination, hold_state, is_owed, is_returned, is_refused, refused_returns, provider_state,
          reversed, provider_token, asked_since, polls, next_poll, reason, created_at, failures, due_at, stopped,
          key_number, is_key_spent, sends, sent_at, is_unknown, awaits_funds, source_balance FROM pay_out WHERE pay_out_id = $1 {lock}",
         &[id.into()],
@@ -114,6 +114,7 @@ fn pay_out_of(row: &Row) -> Result<PayOut, DatabaseError> {
         currency: row.get("currency")?,
         destination: row.get("destination")?,
         hold: row.get("hold_state")?,
+        is_owed: row.get("is_owed")?,
         is_returned: row.get("is_returned")?,
         is_refused: row.get("is_refused")?,
         refused_returns: row.get("refused_returns")?,
@@ -150,8 +151,8 @@ pub fn store(
     connection.execute(
         "UPDATE pay_out SET pay_out_status = $2, hold_state = $3, is_returned = $4, is_refused = $5, refused_returns = $6, provider_state = $7,
          reversed = $8, provider_token = $9, asked_since = $10, polls = $11, next_poll = $12, reason = $13, created_at = $14, failures = $15,
-         due_at = $16, stopped = $17, awaits_funds = $18, source_balance = $19,
-         key_number = $20, is_key_spent = $21, sends = $22, sent_at = $23, is_unknown = $24 WHERE pay_out_id = $1",
+         due_at = $16, stopped = $17, awaits_funds = $18, source_balance = $19, is_owed = $20,
+         key_number = $21, is_key_spent = $22, sends = $23, sent_at = $24, is_unknown = $25 WHERE pay_out_id = $1",
         &with_sending(&[
             (&after.id).into(),
             after.status().into(),
@@ -172,6 +173,7 @@ pub fn store(
             after.progress.stopped.clone().into(),
             after.awaits_funds.into(),
             after.source.clone().into(),
+            after.is_owed.into(),
         ], &after.sending),
     )?;
     for (position, reversal) in
@@ -188,8 +190,11 @@ pub fn store(
     if is_returned || (after.hold == Some(HoldState::Released) && before.hold != after.hold) {
         debtors::wake(connection, account, now)?;
     }
+    if is_posted && after.is_owed {
+        book_debt(connection, after, clearing, now)?;
+    }
     let entries = [
-        (is_posted, "pay-out", account, clearing, "a pay-out"),
+        (is_posted && !after.is_owed, "pay-out", account, clearing, "a pay-out"),
         (is_returned, "returned-pay-out", clearing, account, "the bank has returned a pay-out"),
     ];
     for (_, kind, debit, credit, reason) in entries.into_iter().filter(|(is_new, ..)| *is_new) {
@@ -208,6 +213,31 @@ pub fn store(
         ledger_entries::book(connection, entry, now)?;
     }
     Ok(())
+}
+
+/// Books a pay-out that the provider has made as a debt, which is then collected as far as the balance allows.
+fn book_debt(
+    connection: &mut Connection,
+    pay_out: &PayOut,
+    clearing: &str,
+    now: Time,
+) -> Result<(), DatabaseError> {
+    let PayOut { account, amount, currency, .. } = pay_out;
+    let id = format!("owed-pay-out/{}", pay_out.id);
+    debtors::add(connection, account, *currency, &id, *amount, now)?;
+    let entry = LedgerEntry {
+        transaction_id: Some(crate::ids::uuid_of(&["entry", &id])),
+        id,
+        checkout: None,
+        seller: Some(account),
+        debit: crate::executor::DEBTS,
+        credit: clearing,
+        amount: *amount,
+        currency: *currency,
+        reason: "the seller owes it after a pay-out",
+        confirmed_at: None,
+    };
+    ledger_entries::book(connection, entry, now)
 }
 
 fn store_reversal(

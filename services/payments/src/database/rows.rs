@@ -102,6 +102,7 @@ macro_rules! stored_by_name {
 
 stored_by_name! {
     super::stories::Fact,
+    super::wallet_operations::State,
     bookings::BookingStatus,
     dispute::DisputeStatus,
     dispute::PartState,
@@ -116,5 +117,6 @@ stored_by_name! {
     reconciliation::Class,
     reconciliation::Disposition,
     verification::Level,
-    wallet::HoldState
+    wallet::HoldState,
+    wallet::OperationKind
 }

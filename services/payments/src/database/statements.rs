@@ -2,6 +2,8 @@
 //! send.
 
 use super::{Connection, DatabaseError, Row, Value};
+use crate::books::cause::{Cause, debtor_id};
+use crate::executor::DEBTS;
 use crate::money::Amount;
 use crate::reconciliation::Mismatch;
 use crate::time::Time;
@@ -61,27 +63,55 @@ pub fn close_mismatch(
     Ok(closed > 0)
 }
 
-/// The 100 oldest unconfirmed ledger entries that belong to no checkout, such as reconciliation postings and
-/// manual bookings.
+/// The maximum number of entries that `open_postings` returns.
+pub(crate) const MOST_OPEN_POSTINGS: usize = 100;
+
+/// A ledger entry that belongs to no checkout and is not confirmed yet.
+#[derive(Clone, Debug)]
+pub struct OpenPosting {
+    /// The transfer that books the entry.
+    pub transfer: Transfer,
+    pub(crate) cause: Cause,
+}
+
+fn open_posting(connection: &mut Connection, row: &Row) -> Result<OpenPosting, DatabaseError> {
+    let transfer = Transfer {
+        transaction_id: row.get("transaction_id")?,
+        from: row.get("debit_account")?,
+        to: row.get("credit_account")?,
+        amount: row.get("amount")?,
+        currency: row.get("currency")?,
+    };
+    let debtor = debtor_id(&row.get::<Option<String>>("on_behalf_of")?.unwrap_or_default());
+    let cause = match row.get::<String>("entry_id")?.split('/').collect::<Vec<_>>()[..] {
+        ["booking", id] => super::bookings::cause_of(connection, id)?,
+        ["write-off", _] if transfer.to == DEBTS => Cause::WriteOff { debtor },
+        ["write-off", _] => Cause::ReversedWriteOff { debtor },
+        ["owed-pay-out", id] => Cause::PayOut { pay_out: id.to_owned() },
+        [_, checkout, ..] => Cause::RefundWithoutSeller { checkout: checkout.to_owned() },
+        _ => Cause::Reconciliation,
+    };
+    Ok(OpenPosting { transfer, cause })
+}
+
+/// The oldest unconfirmed ledger entries that belong to no checkout, such as reconciliation postings and
+/// manual bookings. Unless the database and the wallet agree, it returns only manual bookings, and entries
+/// that the wallet has already executed.
 ///
 /// # Errors
 /// A database operation failed.
-pub fn open_postings(connection: &mut Connection) -> Result<Vec<Transfer>, DatabaseError> {
+pub fn open_postings(
+    connection: &mut Connection,
+    do_books_agree: bool,
+) -> Result<Vec<OpenPosting>, DatabaseError> {
     let rows = connection.query(
-        "SELECT transaction_id, debit_account, credit_account, amount, currency FROM ledger_entry
-         WHERE checkout_id IS NULL AND confirmed_at IS NULL ORDER BY booked_at LIMIT 100",
-        &[],
+        "SELECT entry_id, transaction_id, debit_account, credit_account, amount, currency, on_behalf_of FROM ledger_entry e
+         WHERE checkout_id IS NULL AND confirmed_at IS NULL AND ($1 OR entry_id LIKE 'booking/%' OR EXISTS
+         (SELECT 1 FROM wallet_operation o WHERE o.transaction_id = e.transaction_id AND o.wallet_position IS NOT NULL))
+         ORDER BY booked_at LIMIT $2",
+        &[do_books_agree.into(), Value::Integer(MOST_OPEN_POSTINGS as i64)],
     )?;
-    let posting = |row: &Row| {
-        Ok(Transfer {
-            transaction_id: row.get("transaction_id")?,
-            from: row.get("debit_account")?,
-            to: row.get("credit_account")?,
-            amount: row.get("amount")?,
-            currency: row.get("currency")?,
-        })
-    };
-    rows.iter().map(posting).collect()
+    rows.iter().map(|row| open_posting(connection, row)).collect()
 }
 
 /// Marks a posting as confirmed by the wallet.

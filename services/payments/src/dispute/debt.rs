@@ -160,6 +160,14 @@ impl Debtor {
         };
         self.progress.go_on(now);
         self.owed = self.owed - collected;
+        self.apply_write_off();
+        if self.is_in_debt() && collected.is_zero() {
+            self.progress.due = Some(now.after(PAUSE));
+        }
+    }
+
+    /// Applies the requested write-off, if there is one, to what is still owed.
+    pub(crate) fn apply_write_off(&mut self) {
         self.shortfalls.reduce_to(self.owed);
         if let Some((wanted, _)) = self.write_off.take() {
             let amount = wanted.min(self.owed).max(Amount::ZERO);
@@ -169,8 +177,6 @@ impl Debtor {
         }
         if !self.is_in_debt() {
             self.progress = Progress::default();
-        } else if collected.is_zero() {
-            self.progress.due = Some(now.after(PAUSE));
         }
     }
 }

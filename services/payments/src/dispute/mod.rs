@@ -37,7 +37,7 @@ const POLL: Duration = Duration::from_secs(24 * 3600);
 const SEARCH: Duration = Duration::from_secs(3600);
 const SEARCHES: u32 = 24;
 
-/// The status of a dispute. It only advances, in declaration order.
+/// The status of a dispute. It usually advances in declaration order, but an appeal moves it backwards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DisputeStatus {
     /// The buyer's bank has opened an inquiry. No money has moved.
@@ -160,6 +160,8 @@ pub struct DisputeReport {
     pub currency: Currency,
     /// The fee, if the money was withdrawn.
     pub fee: Option<Amount>,
+    /// Whether the provider gave a fee that cannot be read. It counts as zero until staff have booked it.
+    pub has_unreadable_fee: bool,
     /// The provider's transactions, the oldest first.
     pub transactions: Vec<Transaction>,
     /// The dispute's status.
@@ -175,8 +177,11 @@ pub struct DisputeReport {
 /// A response or event that drives the dispute state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The provider reported the dispute, in a response or a webhook. Webhooks can arrive out of order.
+    /// The provider reported the dispute in a webhook or a list. Such reports can arrive out of order.
     Report(DisputeReport),
+    /// The provider has answered [`Action::Ask`] with its current object. The time is the dispute's
+    /// `next_poll` when it was asked.
+    Current(DisputeReport, Option<Time>),
     /// The payment was found. Carries its checkout id and, if the money has been withdrawn, the parts that
     /// bear the dispute.
     Located(String, Vec<Part>),
@@ -229,7 +234,7 @@ impl Dispute {
             created_at: report.created_at,
             progress: Progress::new(now),
         };
-        new.handle(now, Input::Report(report));
+        new.handle(now, Input::Current(report, new.next_poll));
         new
     }
 
@@ -295,20 +300,11 @@ impl Dispute {
         if self.fee.is_some() && self.parts.is_empty() && !self.amount.is_zero() {
             return Some(Action::Locate);
         }
-        for (index, part) in self.parts.iter().enumerate() {
-            let next = self.transactions.get(part.applied as usize);
-            match part.state {
-                PartState::Due => return Some(Action::Take(index)),
-                PartState::Taken => return Some(Action::Settle(index)),
-                _ if next.is_some_and(|next| next.returned.is_some()) => {
-                    // Returned money is split according to what each account had also refunded. Read the
-                    // refunds at the first return and no earlier, because a pending refund often fails after
-                    // the dispute opens.
-                    let is_first_return = part.applied == 1 && part.refunded.is_none();
-                    return Some(if is_first_return { Action::FindRefunded } else { Action::Adjust(index) });
-                }
-                PartState::Settled | PartState::GivenBack => {}
-            }
+        // Book each of the provider's transactions for all parts before the next one. After a database restore,
+        // the steps that the wallet has already executed then come before those that must wait.
+        let steps = (0..self.parts.len()).filter_map(|index| self.next_step(index));
+        if let Some((_, action)) = steps.min_by_key(|(transaction, _)| *transaction) {
+            return Some(action);
         }
         if self.needs_returned_amount() {
             self.progress.stop(format!(
@@ -326,6 +322,26 @@ impl Dispute {
         is_due.then_some(Action::Ask)
     }
 
+    /// The next step of the part at `index`, with the index of the provider's transaction that it books.
+    fn next_step(&self, index: usize) -> Option<(u32, Action)> {
+        let part = &self.parts[index];
+        match part.state {
+            PartState::Due => Some((0, Action::Take(index))),
+            PartState::Taken => Some((0, Action::Settle(index))),
+            PartState::Settled | PartState::GivenBack => {
+                self.transactions.get(part.applied as usize)?.returned?;
+                // Returned money is split according to what each account had also refunded. Read the refunds
+                // at the first return and no earlier, because a pending refund often fails after the dispute
+                // opens.
+                let is_first_return = part.applied == 1 && part.refunded.is_none();
+                Some((
+                    part.applied,
+                    if is_first_return { Action::FindRefunded } else { Action::Adjust(index) },
+                ))
+            }
+        }
+    }
+
     /// Applies a response or an event. Inputs may be duplicated, delayed or reordered.
     pub fn handle(&mut self, now: Time, input: Input) {
         if let Input::Unanswered { reason, wait } = input {
@@ -339,13 +355,26 @@ impl Dispute {
             }
         };
         match input {
-            Input::Report(report) => self.handle_report(now, report),
+            Input::Report(report) => {
+                // A report that changes the state may be older than what is stored, so the provider is asked.
+                if (report.status, report.evidence_due) != (self.status, self.evidence_due) {
+                    self.next_poll = Some(now);
+                }
+                self.handle_report(report.status >= self.status, report);
+            }
+            Input::Current(report, asked_for) => {
+                // If a webhook has arrived during the request, the answer may be older, so ask once more.
+                if self.next_poll == asked_for {
+                    self.next_poll = Some(now.after(POLL));
+                }
+                self.handle_report(true, report);
+            }
             Input::Located(checkout, parts) => {
                 self.checkout = Some(checkout);
                 if self.parts.is_empty() {
                     self.parts = parts;
                 }
-                self.next_poll = Some(now.after(POLL));
+                self.next_poll.get_or_insert(now);
             }
             Input::NotLocated => {
                 self.searches += 1;
@@ -384,9 +413,8 @@ impl Dispute {
         }
     }
 
-    fn handle_report(&mut self, now: Time, report: DisputeReport) {
-        // Webhooks arrive out of order, so never move the status backwards.
-        if report.status >= self.status {
+    fn handle_report(&mut self, takes_status: bool, report: DisputeReport) {
+        if takes_status {
             self.status = report.status;
             self.evidence_due = report.evidence_due;
             self.reason = report.reason;
@@ -397,9 +425,6 @@ impl Dispute {
         }
         let known = self.transactions.len();
         self.transactions.extend(report.transactions.into_iter().skip(known));
-        if self.checkout.is_some() {
-            self.next_poll = Some(now.after(POLL));
-        }
     }
 
     /// Schedules an immediate poll, because the provider's files show something that our records lack.

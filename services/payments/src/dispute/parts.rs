@@ -3,9 +3,8 @@
 //!
 //! Staff can later assign the dispute to a single order. Such an assignment does not replace the original
 //! parts: they still make their transfers for every provider transaction. It adds new parts, which transfer
-//! only the difference between the new split and the previous one. If a database restore loses the
-//! assignment, the service therefore repeats only transfers that the wallet deduplicates, and no seller is
-//! paid twice.
+//! only the difference between the new split and the previous one. The transfers of the original parts
+//! therefore do not depend on when the dispute was assigned, and a restored database derives them again.
 
 use super::Dispute;
 use crate::ids::uuid_of;
@@ -74,6 +73,28 @@ pub struct Part {
 }
 
 impl Part {
+    /// Creates a part of the original split for the seller of `order`.
+    pub(crate) fn new(order: &str, account: &str, amount: Amount, fee: Amount) -> Self {
+        // Money that no seller received is charged to the fee account. That account bears the provider's fee
+        // anyway and may be overdrawn, so the part needs neither a fee nor a `Take` step.
+        let (fee, state) =
+            if order.is_empty() { (Amount::ZERO, PartState::Taken) } else { (fee, PartState::Due) };
+        Self {
+            order: order.to_owned(),
+            account: account.to_owned(),
+            is_commission: false,
+            amount,
+            fee,
+            state,
+            taken: Amount::ZERO,
+            assignment: 0,
+            refunded: None,
+            transferred: BTreeMap::new(),
+            applied: 1,
+            refusals: 0,
+        }
+    }
+
     /// Whether no seller received this money.
     #[must_use]
     pub fn is_unowned(&self) -> bool {
@@ -93,7 +114,7 @@ impl Part {
         self.refunded.unwrap_or(Amount::ZERO)
     }
 
-    fn is_same_payer(&self, other: &Self) -> bool {
+    pub(crate) fn is_same_payer(&self, other: &Self) -> bool {
         (&self.order, self.is_commission) == (&other.order, other.is_commission)
     }
 
@@ -152,24 +173,7 @@ pub fn divide(
     let weights: Vec<Amount> = orders.iter().map(|(_, _, left)| *left).collect();
     let amounts = amount.divide(&weights, currency).into_iter().zip(fee.divide(&weights, currency));
     let part = |((order, account, _), (amount, fee)): (&(String, String, Amount), (Amount, Amount))| {
-        // Money that no seller received is charged to the fee account. That account bears the provider's fee
-        // anyway and may be overdrawn, so the part needs neither a fee nor a `Take` step.
-        let (fee, state) =
-            if order.is_empty() { (Amount::ZERO, PartState::Taken) } else { (fee, PartState::Due) };
-        Part {
-            order: order.clone(),
-            account: account.clone(),
-            is_commission: false,
-            amount,
-            fee,
-            state,
-            taken: Amount::ZERO,
-            assignment: 0,
-            refunded: None,
-            transferred: BTreeMap::new(),
-            applied: 1,
-            refusals: 0,
-        }
+        Part::new(order, account, amount, fee)
     };
     orders.iter().zip(amounts).map(part).filter(|part| !part.total().is_zero()).collect()
 }

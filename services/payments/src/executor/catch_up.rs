@@ -60,6 +60,13 @@ impl CatchUp {
         self.state().unread.iter().all(|(unread, _)| *unread != listing)
     }
 
+    /// Whether the database has all pay-outs, reversals and refunds that the provider has made.
+    pub(crate) fn knows_payments_made(&self) -> bool {
+        [Listing::Refunds, Listing::PayOuts, Listing::Transfers]
+            .into_iter()
+            .all(|listing| self.has_read(listing))
+    }
+
     /// Tells the executor which work must wait until the provider's lists have been read. `None` means all
     /// work. Otherwise, only unpaid checkouts created before the returned time must wait, because their
     /// buyers may have paid in a checkout session that the database lacks.
@@ -102,6 +109,9 @@ pub(super) async fn run(app: Arc<App>) {
             tokio::time::sleep(FIRST_PAUSE).await;
         }
         app.catch_up.state().obstacle = None;
+        // Learn which operations a restored database has forgotten before any is replayed, or its date would be
+        // lost. A failure does not hold sales up.
+        crate::books::watch(&app).await;
         // Read the checkout sessions first, because refunds and disputes are matched to their payments.
         let pages = attempt(&app, Listing::Pages).await;
         let others = join_all(Listing::ALL[1..].iter().map(|listing| attempt(&app, *listing))).await;
@@ -110,6 +120,17 @@ pub(super) async fn run(app: Arc<App>) {
         tokio::select! { _ = followers => {}, () = check_hourly(&app) => {} }
         *app.catch_up.state() = State::new(app.now());
     }
+}
+
+/// Reads what the database lacks of each of the provider's lists, once. It serves a repair, which must not
+/// depend on a running service.
+pub(crate) async fn read_provider_lists(app: &App) -> Result<(), String> {
+    prepare(app).await?;
+    for listing in Listing::ALL {
+        let read = lists::read_missing(app, listing).await;
+        read.map_err(|reason| format!("the provider's list of {} cannot be read: {reason}", listing.name()))?;
+    }
+    Ok(())
 }
 
 async fn prepare(app: &App) -> Result<(), String> {

@@ -2,15 +2,18 @@
 
 use super::flows::{Flow, House, unanswered};
 use super::{App, DEBTS, FEES, provider_calls};
+use crate::books::cause::{DisputeCause, Payer, debtor_id};
+use crate::books::{Cause, Effect, Operation};
+use crate::database::alerts::Alert;
 use crate::database::stories::{Fact, Note};
 use crate::database::{Connection, DatabaseError, debtors, disputes};
 use crate::dispute::debt::{self, Collect, Debtor};
-use crate::dispute::{Action, Dispute, Input, Part};
+use crate::dispute::{Action, Dispute, DisputeReport, Input, Part};
 use crate::money::{Amount, Currency};
 use crate::provider::Answer;
 use crate::shop_webhooks::events;
 use crate::time::Time;
-use crate::wallet::{LegsTransfer, NoAnswer, Transfer, WalletAnswer};
+use crate::wallet::{HttpWallet, LegsTransfer, NoAnswer, Transfer, WalletAnswer};
 use std::collections::BTreeMap;
 
 impl Flow for Dispute {
@@ -70,16 +73,41 @@ impl Flow for Dispute {
         }
     }
 
-    async fn carry_out(&self, app: &App, action: &Action) -> (Input, Note) {
+    fn effect(&self, action: &Action, house: &House) -> Effect {
+        let (index, transaction, transfer) = match *action {
+            Action::Locate => return Effect::Split,
+            Action::FindRefunded | Action::Ask => return Effect::None,
+            Action::Take(index) => {
+                let id = self.parts[index].transaction_id(&self.id, "take");
+                return Effect::Wallet(Operation::transfer(id, cause_of(self, index, 0)));
+            }
+            Action::Settle(index) => (index, 0, settlement(self, index, &house.clearing)),
+            Action::Adjust(index) => {
+                (index, self.parts[index].applied, adjustment(self, index, &house.clearing))
+            }
+        };
+        if transfer.legs.is_empty() {
+            return Effect::None;
+        }
+        Effect::Wallet(Operation::transfer(transfer.transaction_id, cause_of(self, index, transaction)))
+    }
+
+    async fn carry_out(&self, app: &App, wallet: &HttpWallet, action: &Action) -> (Input, Note) {
         let result = match *action {
             Action::Locate => locate(self, app).await,
             Action::FindRefunded => find_refunded(self, app).await,
             Action::Ask => return ask(self, app).await,
             Action::Take(index) => {
-                take(self, app, &self.parts[index]).await.map(|taken| Input::Taken(index, taken))
+                take(self, app, wallet, &self.parts[index]).await.map(|taken| Input::Taken(index, taken))
             }
-            Action::Settle(index) => settle(self, app, index).await,
-            Action::Adjust(index) => adjust(self, app, index).await,
+            Action::Settle(index) => {
+                move_legs(wallet, &settlement(self, index, &app.clearing()), index, Input::Settled(index))
+                    .await
+            }
+            Action::Adjust(index) => {
+                let done = Input::Adjusted(index, self.parts[index].applied);
+                move_legs(wallet, &adjustment(self, index, &app.clearing()), index, done).await
+            }
         };
         let input = result.unwrap_or_else(|NoAnswer { reason, wait }| Input::Unanswered { reason, wait });
         let note = match &input {
@@ -105,13 +133,45 @@ impl Flow for Dispute {
     }
 }
 
+/// The cause of the transfer that books the provider's transaction with this index for the part at `index`.
+fn cause_of(dispute: &Dispute, index: usize, transaction: u32) -> Cause {
+    let part = &dispute.parts[index];
+    let is_latest = dispute.parts.last().is_some_and(|last| last.assignment == part.assignment);
+    let returned = dispute.transactions.get(transaction as usize).and_then(|booked| booked.returned);
+    Cause::Dispute(DisputeCause {
+        dispute: dispute.id.clone(),
+        order: part.order.clone(),
+        payer: if part.is_commission { Payer::Marketplace } else { Payer::Seller },
+        amount: part.amount.to_plain_text(),
+        fee: part.fee.to_plain_text(),
+        assignment: part.assignment.to_string(),
+        assigned_order: dispute.order.clone().filter(|_| is_latest),
+        transaction: transaction.to_string(),
+        returned: returned.map(Amount::to_plain_text),
+    })
+}
+
+/// Raises a mismatch if the provider has reported a fee that cannot be read.
+pub(super) fn check_fee(
+    connection: &mut Connection,
+    report: &DisputeReport,
+    now: Time,
+) -> Result<(), DatabaseError> {
+    if !report.has_unreadable_fee {
+        return Ok(());
+    }
+    Alert::UnreadableFee.raise(connection, &report.id, "fee", report.amount, report.currency, now)
+}
+
 async fn locate(dispute: &Dispute, app: &App) -> Result<Input, NoAnswer> {
     let (wanted, now) = (dispute.clone(), app.now());
     let keeps_commission = app.policies.keeps_commission();
-    let found = app
-        .database
-        .run(move |connection| disputes::locate(connection, &wanted, None, keeps_commission, now))
-        .await;
+    let locate = move |connection: &mut Connection| {
+        let found = disputes::locate(connection, &wanted, None, keeps_commission, now)?;
+        let recorded = disputes::recorded_parts(connection, &wanted, 0)?.filter(|_| wanted.fee.is_some());
+        Ok(found.map(|(checkout, parts)| (checkout, recorded.unwrap_or(parts))))
+    };
+    let found = app.database.run(locate).await;
     let found = found.map_err(|error: DatabaseError| NoAnswer { reason: error.to_string(), wait: None })?;
     Ok(found.map_or(Input::NotLocated, |(checkout, parts)| Input::Located(checkout, parts)))
 }
@@ -164,15 +224,22 @@ async fn find_adjustment(dispute: &str, app: &App, part: &mut Part) -> Result<Op
 async fn ask(dispute: &Dispute, app: &App) -> (Input, Note) {
     let read = |reply: &_| Answer::Input(app.provider.dispute_answer(reply));
     let unanswered = |reason| Input::Unanswered { reason, wait: None };
-    provider_calls::ask(app, app.provider.dispute_request(&dispute.id), read, unanswered).await
+    let (input, note) =
+        provider_calls::ask(app, app.provider.dispute_request(&dispute.id), read, unanswered).await;
+    let Input::Report(report) = input else { return (input, note) };
+    let (checked, now) = (report.clone(), app.now());
+    match app.database.run(move |connection| check_fee(connection, &checked, now)).await {
+        Ok(()) => (Input::Current(report, dispute.next_poll), note),
+        Err(error) => (unanswered(error.to_string()), note),
+    }
 }
 
 /// Debits the account's available balance, up to the transfer's amount, and returns the amount taken. The id
 /// is looked up first, because the wallet may have executed it with a different amount before a database
 /// restore.
-async fn take_available(app: &App, transfer: &Transfer) -> Result<Amount, NoAnswer> {
+async fn take_available(wallet: &HttpWallet, transfer: &Transfer) -> Result<Amount, NoAnswer> {
     let taken = async || {
-        let Some(known) = app.wallet.find(&transfer.transaction_id).await? else { return Ok(None) };
+        let Some(known) = wallet.find(&transfer.transaction_id).await? else { return Ok(None) };
         match (known.state, known.legs.first()) {
             (None, _) => Ok(Some(Amount::ZERO)),
             // Both legs of a plain transfer have the same amount.
@@ -186,7 +253,7 @@ async fn take_available(app: &App, transfer: &Transfer) -> Result<Amount, NoAnsw
     if let Some(known) = taken().await? {
         return Ok(known);
     }
-    match app.wallet.transfer_available(transfer).await {
+    match wallet.transfer_available(transfer).await {
         WalletAnswer::Done => {
             let missing =
                 || NoAnswer { reason: "the wallet does not show the transfer yet".to_owned(), wait: None };
@@ -198,7 +265,7 @@ async fn take_available(app: &App, transfer: &Transfer) -> Result<Amount, NoAnsw
     }
 }
 
-async fn take(dispute: &Dispute, app: &App, part: &Part) -> Result<Amount, NoAnswer> {
+async fn take(dispute: &Dispute, app: &App, wallet: &HttpWallet, part: &Part) -> Result<Amount, NoAnswer> {
     let transfer = Transfer {
         transaction_id: part.transaction_id(&dispute.id, "take"),
         from: part.account.clone(),
@@ -206,67 +273,65 @@ async fn take(dispute: &Dispute, app: &App, part: &Part) -> Result<Amount, NoAns
         amount: part.total(),
         currency: dispute.currency,
     };
-    take_available(app, &transfer).await
+    take_available(wallet, &transfer).await
 }
 
-/// Settles one account's share of a dispute, after the account has been debited. The clearing account ends up
-/// with its share of the disputed amount, and the fee account with its share of the fee. Whatever the seller
-/// could not pay is booked as a debt.
-async fn settle(dispute: &Dispute, app: &App, index: usize) -> Result<Input, NoAnswer> {
+/// The transfer that settles one account's share of a dispute, after the account has been debited. The clearing
+/// account ends up with its share of the disputed amount, and the fee account with its share of the fee.
+/// Whatever the seller could not pay is booked as a debt.
+fn settlement(dispute: &Dispute, index: usize, clearing: &str) -> LegsTransfer {
     let part = &dispute.parts[index];
     let payer = if part.is_unowned() { FEES } else { DEBTS };
     let legs = vec![
         (payer.to_owned(), -part.debt()),
-        (app.clearing(), part.amount - part.taken),
+        (clearing.to_owned(), part.amount - part.taken),
         (FEES.to_owned(), part.fee),
     ];
-    let transfer = LegsTransfer::new(part.transaction_id(&dispute.id, "settle"), legs, dispute.currency);
-    move_legs(app, &transfer, index, Input::Settled(index)).await
+    LegsTransfer::new(part.transaction_id(&dispute.id, "settle"), legs, dispute.currency)
 }
 
-async fn adjust(dispute: &Dispute, app: &App, index: usize) -> Result<Input, NoAnswer> {
+/// The transfer that books the provider's next transaction for the part at `index`.
+fn adjustment(dispute: &Dispute, index: usize, clearing: &str) -> LegsTransfer {
     let (part, change) = (&dispute.parts[index], dispute.next_change(index));
     let legs = vec![
-        (app.clearing(), -change.amount),
+        (clearing.to_owned(), -change.amount),
         (FEES.to_owned(), -change.fee),
         (disputes::account_for(part, change).to_owned(), change.total()),
     ];
-    let transfer =
-        LegsTransfer::new(part.transaction_id(&dispute.id, &part.next_step()), legs, dispute.currency);
-    let done = Input::Adjusted(index, part.applied);
-    let input = move_legs(app, &transfer, index, done.clone()).await?;
-    if input == done {
+    LegsTransfer::new(part.transaction_id(&dispute.id, &part.next_step()), legs, dispute.currency)
+}
+
+async fn move_legs(
+    wallet: &HttpWallet,
+    transfer: &LegsTransfer,
+    index: usize,
+    done: Input,
+) -> Result<Input, NoAnswer> {
+    if transfer.legs.is_empty() {
         return Ok(done);
     }
-    // The wallet rejected the transfer, so a retry would use a new id. Check first whether the current id has
-    // already moved money, because the retry would then pay twice.
-    let known = app.wallet.find(&transfer.transaction_id).await?;
-    Ok(match known.filter(|known| known.state.is_some()) {
-        None => input,
+    let reason = match wallet.transfer_legs(transfer).await {
+        WalletAnswer::Done => return Ok(done),
+        WalletAnswer::Refused(reason) => reason,
+        WalletAnswer::Unanswered { reason, wait } => return Err(NoAnswer { reason, wait }),
+    };
+    // After a rejection, a retry would use a new id. Check first whether the current id has already moved
+    // money, because the retry would then pay twice.
+    Ok(match wallet.find(&transfer.transaction_id).await?.filter(|known| known.state.is_some()) {
         Some(known) if transfer.legs.iter().all(|leg| known.legs.contains(leg)) => done,
         Some(_) => Input::Refused(format!(
             "the wallet has already executed the transfer {} with other amounts, so it is not sent again: book the rest of this dispute by hand",
             transfer.transaction_id
         )),
-    })
-}
-
-async fn move_legs(app: &App, transfer: &LegsTransfer, index: usize, done: Input) -> Result<Input, NoAnswer> {
-    if transfer.legs.is_empty() {
-        return Ok(done);
-    }
-    match app.wallet.transfer_legs(transfer).await {
-        WalletAnswer::Done => Ok(done),
-        WalletAnswer::Refused(reason) => {
+        None => {
             let accounts: Vec<&str> = transfer.legs.iter().map(|(account, _)| account.as_str()).collect();
             let reason = format!(
                 "the wallet refuses a transfer between {} ({reason}): correct the accounts, for example let those of the service go below zero, and resend",
                 accounts.join(", ")
             );
-            Ok(Input::TransferRefused(index, reason))
+            Input::TransferRefused(index, reason)
         }
-        WalletAnswer::Unanswered { reason, wait } => Err(NoAnswer { reason, wait }),
-    }
+    })
 }
 
 /// Parses a debtor's id as used in histories and leases: `CURRENCY/ACCOUNT`. The account comes last because
@@ -315,7 +380,12 @@ impl Flow for Debtor {
         Fact::AskedWallet.note(format!("collect the debt of {} ({})", self.account, action.transaction_id))
     }
 
-    async fn carry_out(&self, app: &App, action: &Collect) -> (debt::Input, Note) {
+    fn effect(&self, action: &Collect, _: &House) -> Effect {
+        let cause = Cause::DebtCollection { debtor: debtor_id(&self.account) };
+        Effect::Wallet(Operation::transfer(action.transaction_id.clone(), cause))
+    }
+
+    async fn carry_out(&self, app: &App, wallet: &HttpWallet, action: &Collect) -> (debt::Input, Note) {
         let transfer = Transfer {
             transaction_id: action.transaction_id.clone(),
             from: self.account.clone(),
@@ -329,7 +399,7 @@ impl Flow for Debtor {
             if !is_known && available.is_none_or(|available| available <= Amount::ZERO) {
                 return Ok(debt::Input::Empty);
             }
-            take_available(app, &transfer)
+            take_available(wallet, &transfer)
                 .await
                 .map(|amount| debt::Input::Collected(self.collections, amount))
         };

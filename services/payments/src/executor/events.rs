@@ -211,6 +211,7 @@ fn receive_dispute(
     house: &House,
     now: Time,
 ) -> Result<Handled, DatabaseError> {
+    super::disputes::check_fee(connection, report, now)?;
     let change = |dispute: &mut Dispute| dispute.handle(now, dispute::Input::Report(report.clone()));
     if !flows::apply(connection, &report.id, house, now, change)? {
         let new = Dispute::new(report.clone(), now);

@@ -1,12 +1,13 @@
 //! The shared driver for pay-outs, disputes and debts. They differ only in their state machine, their table,
 //! and how an action is performed.
 //!
-//! A worker leases a due row. In one database transaction it then applies the last response and plans the
-//! next action, and only afterwards performs that action. If the process dies, another continues when the
-//! lease expires.
+//! A worker leases a due row, and then runs its [steps](super::steps). If the process dies, another continues
+//! when the lease expires.
 
-use super::leases::{self, LEASE};
+use super::leases::LEASE;
+use super::steps::{self, Next, Turn};
 use super::{App, CONCURRENCY};
+use crate::books::Effect;
 use crate::database::stories::{self, Fact, Note};
 use crate::database::{Connection, DatabaseError};
 use crate::dispute::Dispute;
@@ -14,6 +15,7 @@ use crate::dispute::debt::Debtor;
 use crate::pay_out::PayOut;
 use crate::provider::Listing;
 use crate::time::Time;
+use crate::wallet::HttpWallet;
 use std::fmt::Debug;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -49,9 +51,16 @@ pub(crate) trait Flow: Clone + Send + Sync + 'static {
     fn stopped(&self) -> Option<&str>;
     /// Describes an action for the flow's history.
     fn describe(&self, action: &Self::Action) -> Note;
-    /// Performs an action. Returns the resulting input and a note for the flow's history.
-    fn carry_out(&self, app: &App, action: &Self::Action)
-    -> impl Future<Output = (Self::Input, Note)> + Send;
+    /// What an action does with money.
+    fn effect(&self, action: &Self::Action, house: &House) -> Effect;
+    /// Performs an action. `wallet` records the action's cause. Returns the resulting input and a note for the
+    /// flow's history.
+    fn carry_out(
+        &self,
+        app: &App,
+        wallet: &HttpWallet,
+        action: &Self::Action,
+    ) -> impl Future<Output = (Self::Input, Note)> + Send;
 }
 
 /// The key under which the history of a pay-out, dispute or debtor is stored.
@@ -111,43 +120,47 @@ async fn claim<F: Flow>(app: &Arc<App>, places: &Arc<Semaphore>) -> Result<(), D
 }
 
 /// Drives one pay-out, dispute or debtor until it has no action due.
-async fn work<F: Flow>(app: &App, id: &str) -> Result<(), DatabaseError> {
-    let mut answered: Option<(F::Input, Note)> = None;
-    loop {
-        let step = |now| {
-            let (id, house, answered) = (id.to_owned(), app.house(), answered.clone());
-            move |connection: &mut Connection| advance::<F>(connection, &id, answered, &house, now)
-        };
-        let Some((state, action)) = leases::store(app, step).await? else { return Ok(()) };
-        answered = Some(leases::renewed(app, F::LEASE, id, state.carry_out(app, &action)).await);
-    }
+pub(super) async fn work<F: Flow>(app: &App, id: &str) -> Result<(), DatabaseError> {
+    let (own_id, house) = (id.to_owned(), app.house());
+    let step = move |connection: &mut Connection, turn| advance::<F>(connection, &own_id, &house, turn);
+    let perform = |(state, action): (F, F::Action), effect| async move {
+        state.carry_out(app, &app.wallet_of(&effect), &action).await
+    };
+    steps::run(app, (F::LEASE, id), step, perform).await
 }
 
 /// Applies the last response, plans the next action, and persists the new state.
 fn advance<F: Flow>(
     connection: &mut Connection,
     id: &str,
-    answered: Option<(F::Input, Note)>,
     house: &House,
-    now: Time,
-) -> Result<Option<(F, F::Action)>, DatabaseError> {
-    let Some(before) = F::load(connection, id)? else { return Ok(None) };
-    let (story, mut after) = (story_of::<F>(id), before.clone());
-    if let Some((input, note)) = answered {
+    mut turn: Turn<F::Input>,
+) -> Result<Next<(F, F::Action)>, DatabaseError> {
+    let Some(before) = F::load(connection, id)? else { return Ok(Next::Nothing) };
+    let (story, mut after, now) = (story_of::<F>(id), before.clone(), turn.now);
+    if let Some((input, note)) = turn.answered.take() {
         stories::record(connection, &story, now, &note)?;
         after.handle(now, input);
     }
+    let unplanned = after.clone();
     let action = after.plan(now);
+    let effect = action.as_ref().map(|action| after.effect(action, house)).unwrap_or_default();
+    if !turn.admits(&effect) {
+        // Planning counts a request as sent, and uses up the lookup at the provider that must precede it.
+        after = unplanned;
+    }
     after.store(&before, connection, house, now)?;
     let until = if action.is_some() { now.after(LEASE) } else { Time(0) };
     connection.execute(F::LEASE, &[id.into(), until.into()])?;
     if let Some(reason) = after.stopped().filter(|_| before.stopped().is_none()) {
         tracing::error!(kind = F::KIND, id, "it is stopped: {reason}");
     }
-    if let Some(action) = &action {
-        stories::record(connection, &story, now, &after.describe(action))?;
+    let Some(action) = action else { return Ok(Next::Nothing) };
+    if !turn.admits(&effect) {
+        return Ok(Next::Admit(effect));
     }
-    Ok(action.map(|action| (after, action)))
+    stories::record(connection, &story, now, &after.describe(&action))?;
+    Ok(Next::Perform((after, action), effect))
 }
 
 /// The history note for a wallet request that got no response.

@@ -7,7 +7,7 @@ use crate::money::Amount;
 use crate::pay_in::{Checkout, Held, Order};
 use crate::policies::HoldBack;
 use crate::time::Time;
-use crate::wallet::{LegsTransfer, NoAnswer, Transfer, WalletAnswer};
+use crate::wallet::{HttpWallet, LegsTransfer, NoAnswer, Transfer, WalletAnswer};
 use std::collections::BTreeMap;
 
 /// The account that holds the part of sellers' proceeds that is held back as cover for chargebacks.
@@ -55,6 +55,7 @@ pub(super) async fn held_before(app: &App, transaction_id: &str) -> Result<Optio
 /// separate legs, and the seller's leg is the remainder.
 pub(super) async fn move_money(
     app: &App,
+    wallet: &HttpWallet,
     transfer: Transfer,
     order: Option<&Order>,
     commission: Amount,
@@ -62,7 +63,7 @@ pub(super) async fn move_money(
 ) -> WalletAnswer {
     let marketplace = order.and_then(|order| order.commission.as_ref()).filter(|_| !commission.is_zero());
     if marketplace.is_none() && held.is_zero() {
-        return app.wallet.transfer(&transfer).await;
+        return wallet.transfer(&transfer).await;
     }
     let marketplace = marketplace.map_or("", |commission| commission.account.as_str()).to_owned();
     let commission = if marketplace.is_empty() { Amount::ZERO } else { commission };
@@ -74,5 +75,5 @@ pub(super) async fn move_money(
     } else {
         vec![(from, -own), (marketplace, -commission), (HELD.to_owned(), -held), (to, amount)]
     };
-    app.wallet.transfer_legs(&LegsTransfer::new(transaction_id, legs, currency)).await
+    wallet.transfer_legs(&LegsTransfer::new(transaction_id, legs, currency)).await
 }

@@ -1,39 +1,35 @@
 //! Executes the steps of checkouts: checkout sessions, credits and refunds.
-//!
-//! One database transaction applies the last response, plans the next action and queues the shop's webhooks.
-//! The action is performed only after the commit, so a crash at any point leaves a state from which another
-//! process can continue.
 
 use super::events::replay_refunds;
 use super::flows::unanswered;
 use super::held::{held_before, hold_back, move_money};
-use super::leases::{self, LEASE};
+use super::leases::LEASE;
+use super::steps::{self, Next, Turn};
 use super::{App, HELD, provider_calls, seller_checks};
+use crate::books::{Cause, Effect, Operation};
 use crate::database::stories::{self, Fact, Note};
 use crate::database::{Connection, DatabaseError, checkouts};
 use crate::money::Amount;
-use crate::pay_in::{Action, Checkout, FailureCode, Input, Order, Refund};
-use crate::policies::HoldBack;
-use crate::provider::Provider;
+use crate::pay_in::{Action, Checkout, FailureCode, Input, Order, Refund, RefundState};
 use crate::shop_webhooks::events;
 use crate::time::Time;
-use crate::wallet::{NoAnswer, Transfer, WalletAnswer};
+use crate::wallet::{HttpWallet, NoAnswer, Transfer, WalletAnswer};
 use std::sync::Arc;
 
-/// Applies `input` to a checkout, plans the next action, and persists the new state.
-///
-/// # Errors
-/// A database operation failed.
-pub fn advance(
+/// Applies the last response to a checkout, plans the next action, persists the new state, and queues the
+/// shop's webhooks.
+fn advance(
     connection: &mut Connection,
-    provider: &dyn Provider,
+    app: &App,
     id: &str,
-    input: Option<Input>,
-    clearing: &str,
-    policy: Option<HoldBack>,
-    now: Time,
-) -> Result<Option<(Checkout, Action)>, DatabaseError> {
-    let Some(before) = checkouts::load(connection, id)? else { return Ok(None) };
+    mut turn: Turn<Input>,
+) -> Result<Next<(Checkout, Action)>, DatabaseError> {
+    let (provider, clearing, now) = (&*app.provider, &app.clearing(), turn.now);
+    let (input, note) = turn.answered.take().unzip();
+    if let Some(note) = note {
+        stories::record(connection, id, now, &note)?;
+    }
+    let Some(before) = checkouts::load(connection, id)? else { return Ok(Next::Nothing) };
     let mut checkout = before.clone();
     let is_overtaken = matches!(&input, Some(Input::Session(report)) if before.is_overtaken(report));
     if let Some(input) = input {
@@ -44,16 +40,25 @@ pub fn advance(
         // one. Store the response, but leave the planning and the lease to that worker.
         checkouts::store(connection, &before, &checkout, clearing, now)?;
         events::publish(connection, &before, &checkout, now)?;
-        return Ok(None);
+        return Ok(Next::Nothing);
     }
     replay_refunds(connection, provider, &mut checkout, now)?;
+    let mut unplanned = checkout.refunds.clone();
     let mut action = checkout.plan(now);
     // Stored webhooks about unknown refunds can be applied only once every order has its final state.
     // Planning may have just brought that about, so try them again.
     if action.is_none() && replay_refunds(connection, provider, &mut checkout, now)? {
+        unplanned.clone_from(&checkout.refunds);
         action = checkout.plan(now);
     }
-    if let Some(policy) = policy
+    let effect = action.as_ref().map(|action| effect_of(&checkout, action)).unwrap_or_default();
+    if effect == Effect::Provider && !turn.admits(&effect) {
+        // Planning counts the request as sent.
+        for (refund, unplanned) in checkout.refunds.iter_mut().zip(unplanned) {
+            refund.sending = unplanned.sending;
+        }
+    }
+    if let Some(policy) = app.policies.pay_out.as_ref().and_then(|policy| policy.hold_back)
         && before.accepted.is_none()
         && checkout.accepted.is_some()
     {
@@ -72,32 +77,58 @@ pub fn advance(
     {
         tracing::warn!(checkout = id, "a payment has failed: {}", failure.reason);
     }
-    Ok(action.map(|action| (checkout, action)))
+    let Some(action) = action else { return Ok(Next::Nothing) };
+    if !turn.admits(&effect) {
+        return Ok(Next::Admit(effect));
+    }
+    stories::record(connection, id, now, &describe(&action))?;
+    Ok(Next::Perform((checkout, action), effect))
 }
 
 /// Drives one checkout until it has no action due.
 pub(super) async fn work(app: &Arc<App>, id: &str) -> Result<(), DatabaseError> {
-    let mut answered: Option<(Input, Note)> = None;
-    let policy = app.policies.pay_out.as_ref().and_then(|policy| policy.hold_back);
-    loop {
-        let step = |now| {
-            let (id, app, last) = (id.to_owned(), Arc::clone(app), answered.clone());
-            move |connection: &mut Connection| {
-                let (input, note) = last.unzip();
-                if let Some(note) = note {
-                    stories::record(connection, &id, now, &note)?;
-                }
-                let next = advance(connection, &*app.provider, &id, input, &app.clearing(), policy, now)?;
-                if let Some((_, action)) = &next {
-                    stories::record(connection, &id, now, &describe(action))?;
-                }
-                Ok(next)
-            }
-        };
-        let Some((checkout, action)) = leases::store(app, step).await? else { return Ok(()) };
-        let request = carry_out(app, &checkout, &action);
-        answered = Some(leases::renewed(app, checkouts::LEASE, id, request).await);
-    }
+    let (shared, own_id) = (Arc::clone(app), id.to_owned());
+    let step = move |connection: &mut Connection, turn| advance(connection, &shared, &own_id, turn);
+    let perform = |(checkout, action): (Checkout, Action), effect| async move {
+        carry_out(app, &app.wallet_of(&effect), &checkout, &action).await
+    };
+    steps::run(app, (checkouts::LEASE, id), step, perform).await
+}
+
+/// What an action does with money.
+fn effect_of(of: &Checkout, action: &Action) -> Effect {
+    let checkout = of.id.clone();
+    let refund = |number: &u32| {
+        let refund = refund_of(of, *number);
+        refund
+            .map(|refund| (refund.order.clone().unwrap_or_default(), refund.name.clone()))
+            .unwrap_or_default()
+    };
+    let (id, cause) = match action {
+        Action::Credit { order, transaction_id, .. } => {
+            let cause = Cause::Sale { checkout, order: order.clone() };
+            return Effect::Credit(Operation::transfer(transaction_id.clone(), cause));
+        }
+        Action::Release { order, transaction_id, .. } => {
+            (transaction_id, Cause::Release { checkout, order: order.clone() })
+        }
+        Action::Debit { number, transaction_id, .. } => {
+            let (order, refund) = refund(number);
+            (transaction_id, Cause::Refund { checkout, order, refund })
+        }
+        Action::Repay { number, transaction_id, .. } => {
+            let (order, refund) = refund(number);
+            (transaction_id, Cause::FailedRefund { checkout, order, refund })
+        }
+        Action::SendRefund { .. } => return Effect::Provider,
+        Action::OpenSession { .. }
+        | Action::AskSession { .. }
+        | Action::ExpireSession { .. }
+        | Action::FindRefund { .. } => {
+            return Effect::None;
+        }
+    };
+    Effect::Wallet(Operation::transfer(id.clone(), cause))
 }
 
 /// Describes an action for the payment's history.
@@ -170,6 +201,7 @@ fn transfer_of(app: &App, checkout: &Checkout, action: &Action) -> Option<Transf
 
 async fn move_in_wallet(
     app: &App,
+    wallet: &HttpWallet,
     checkout: &Checkout,
     action: &Action,
     transfer: Transfer,
@@ -198,7 +230,7 @@ async fn move_in_wallet(
         Ok(None)
     };
     let (answer, held_before) = match known {
-        Ok(None) => (move_money(app, transfer, order, commission, held).await, None),
+        Ok(None) => (move_money(app, wallet, transfer, order, commission, held).await, None),
         Ok(held_before) => (WalletAnswer::Done, held_before),
         Err(NoAnswer { reason, wait }) => (WalletAnswer::Unanswered { reason, wait }, None),
     };
@@ -228,7 +260,8 @@ async fn move_in_wallet(
 /// Checks whether the wallet already has a repayment for this refund. If so, the refund failed before a
 /// database restore and must not be resent, because the seller has been repaid.
 async fn has_ended(app: &App, checkout: &Checkout, number: u32) -> Option<(Input, Note)> {
-    let refund = refund_of(checkout, number).filter(|refund| refund.order.is_some())?;
+    let is_to_be_sent = |refund: &&Refund| refund.state == RefundState::Requested && refund.failure.is_none();
+    let refund = refund_of(checkout, number).filter(is_to_be_sent).filter(|refund| refund.order.is_some())?;
     match app.wallet.find(&refund.repayment_id(&checkout.id)).await {
         Ok(known) => known.map(|_| {
             let reason = "it failed before the database was restored".to_owned();
@@ -245,13 +278,13 @@ fn refund_of(checkout: &Checkout, number: u32) -> Option<&Refund> {
     checkout.refunds.iter().find(|refund| refund.number == number)
 }
 
-async fn carry_out(app: &App, checkout: &Checkout, action: &Action) -> (Input, Note) {
+async fn carry_out(app: &App, wallet: &HttpWallet, checkout: &Checkout, action: &Action) -> (Input, Note) {
     if let Some(transfer) = transfer_of(app, checkout, action) {
-        return move_in_wallet(app, checkout, action, transfer).await;
+        return move_in_wallet(app, wallet, checkout, action, transfer).await;
     }
     let obstacle = match action {
         Action::OpenSession { number, .. } => seller_checks::obstacle(app, checkout, *number).await,
-        Action::SendRefund { number, .. } => has_ended(app, checkout, *number).await,
+        Action::FindRefund { number, .. } => has_ended(app, checkout, *number).await,
         _ => None,
     };
     if let Some(answer) = obstacle {

@@ -5,6 +5,7 @@
 
 use super::flows::{Flow, House, unanswered};
 use super::{App, is_own_account, provider_calls};
+use crate::books::{Cause, Effect, Operation};
 use crate::database::stories::{Fact, Note};
 use crate::database::{
     Connection, DatabaseError, account_checks, connected_accounts, debtors, disputes, ledger_entries,
@@ -15,7 +16,7 @@ use crate::pay_out::{Action, Input, PayOut, ProviderState};
 use crate::shop_webhooks::events;
 use crate::time::Time;
 use crate::verification::Limits;
-use crate::wallet::{HoldState, NoAnswer, Transfer, WalletAnswer};
+use crate::wallet::{HoldState, HttpWallet, NoAnswer, OperationKind, Transfer, WalletAnswer};
 use std::time::Duration;
 
 const NOT_CONFIGURED: &str = "pay-outs are not configured any more";
@@ -87,16 +88,36 @@ impl Flow for PayOut {
         if is_of_wallet { Fact::AskedWallet.note(text) } else { Fact::AskedProvider.note(text) }
     }
 
-    async fn carry_out(&self, app: &App, action: &Action) -> (Input, Note) {
+    fn effect(&self, action: &Action, _: &House) -> Effect {
+        let pay_out = self.id.clone();
+        let kind = match action {
+            Action::Hold => OperationKind::Hold,
+            Action::Post => OperationKind::Post,
+            Action::Release => OperationKind::Void,
+            Action::Return { transaction_id } | Action::CreditReversal { transaction_id, .. } => {
+                return Effect::Wallet(Operation::transfer(
+                    transaction_id.clone(),
+                    Cause::ReturnedPayOut { pay_out },
+                ));
+            }
+            Action::Send { .. } | Action::SendReversal { .. } => return Effect::Provider,
+            Action::Find | Action::AskBalance | Action::Ask { .. } | Action::ListReversals => {
+                return Effect::None;
+            }
+        };
+        Effect::Wallet(Operation { id: self.hold_id(), kind, cause: Cause::PayOut { pay_out } })
+    }
+
+    async fn carry_out(&self, app: &App, wallet: &HttpWallet, action: &Action) -> (Input, Note) {
         let input = match action {
-            Action::Hold => hold(self, app).await,
+            Action::Hold => hold(self, app, wallet).await,
             Action::Post => end_hold(self, app, HoldState::Posted).await,
             Action::Release => end_hold(self, app, HoldState::Released).await,
-            Action::Return { transaction_id } => credit(self, app, transaction_id, self.amount)
+            Action::Return { transaction_id } => credit(self, app, wallet, transaction_id, self.amount)
                 .await
                 .map(|rejection| rejection.map_or(Input::Returned, Input::WalletRefused)),
             Action::CreditReversal { name, amount, transaction_id } => {
-                credit(self, app, transaction_id, *amount).await.map(|rejection| match rejection {
+                credit(self, app, wallet, transaction_id, *amount).await.map(|rejection| match rejection {
                     None => Input::ReversalCredited(name.clone()),
                     Some(reason) => Input::ReversalCreditRefused(name.clone(), reason),
                 })
@@ -148,6 +169,7 @@ async fn ask(pay_out: &PayOut, app: &App, action: &Action) -> (Input, Note) {
 async fn credit(
     pay_out: &PayOut,
     app: &App,
+    wallet: &HttpWallet,
     transaction_id: &str,
     amount: Amount,
 ) -> Result<Option<String>, NoAnswer> {
@@ -158,7 +180,7 @@ async fn credit(
         amount,
         currency: pay_out.currency,
     };
-    match app.wallet.transfer(&transfer).await {
+    match wallet.transfer(&transfer).await {
         WalletAnswer::Done => Ok(None),
         WalletAnswer::Refused(reason) => Ok(Some(reason)),
         WalletAnswer::Unanswered { reason, wait } => Err(NoAnswer { reason, wait }),
@@ -175,7 +197,7 @@ async fn find_hold(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswe
     }))
 }
 
-async fn hold(pay_out: &PayOut, app: &App) -> Result<Input, NoAnswer> {
+async fn hold(pay_out: &PayOut, app: &App, wallet: &HttpWallet) -> Result<Input, NoAnswer> {
     // The hold may already exist, for example after a database restore.
     if let Some(known) = find_hold(pay_out, app).await? {
         return Ok(known);
@@ -193,7 +215,7 @@ async fn hold(pay_out: &PayOut, app: &App) -> Result<Input, NoAnswer> {
         amount: pay_out.amount,
         currency: pay_out.currency,
     };
-    match app.wallet.hold(&transfer, None).await {
+    match wallet.hold(&transfer, None).await {
         WalletAnswer::Done => {
             let missing =
                 || NoAnswer { reason: "the wallet does not show the hold yet".to_owned(), wait: None };
@@ -219,6 +241,10 @@ async fn obstacle(pay_out: &PayOut, app: &App) -> Result<Option<Input>, NoAnswer
     }
     if app.policies.pay_out.is_none() {
         return Ok(Some(Input::SendRefused(NOT_CONFIGURED.to_owned())));
+    }
+    // The wallet posts a hold whatever has happened to its account since, so it does not enforce this.
+    if let Some(status) = app.wallet.restriction(&pay_out.account).await? {
+        return Ok(Some(Input::SendRefused(format!("the account is {status} in the wallet"))));
     }
     let (wanted, is_verified) = (pay_out.clone(), app.policies.verification.is_some());
     let found = app.database.run(move |connection| seller_obstacle(connection, &wanted, is_verified)).await;

@@ -61,6 +61,9 @@ pub struct PayOut {
     /// The state of the hold in the wallet. `None` until the wallet confirms the hold, or if the hold was
     /// rejected.
     pub hold: Option<HoldState>,
+    /// Whether the amount became a debt instead of being held. That happens if both the database and the wallet
+    /// were restored, and the account lacks what the provider has paid since. `hold` then counts as posted.
+    pub is_owed: bool,
     /// The money has come back into the wallet.
     pub is_returned: bool,
     /// Whether the wallet or the pay-out policy rejected the hold.
@@ -117,6 +120,7 @@ impl PayOut {
             currency,
             destination,
             hold: None,
+            is_owed: false,
             is_returned: false,
             is_refused: false,
             refused_returns: 0,
@@ -282,10 +286,12 @@ impl PayOut {
             }
             // The rejection is stale: another process has already placed the hold.
             Input::NotHeld(_) if self.hold.is_some() => {}
-            Input::NotHeld(reason) if self.provider > ProviderState::Refused => {
-                self.progress.stop(format!(
-                    "the provider pays it, and the wallet does not withhold the money ({reason}): take it from the account"
-                ));
+            Input::NotHeld(reason) if self.provider == ProviderState::Failed => {
+                self.is_refused = true;
+                self.reason.get_or_insert(reason);
+            }
+            Input::NotHeld(_) if self.provider > ProviderState::Refused => {
+                (self.hold, self.is_owed) = (Some(HoldState::Posted), true);
             }
             Input::NotHeld(reason) => {
                 self.is_refused = true;

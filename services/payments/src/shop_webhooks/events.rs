@@ -129,7 +129,9 @@ pub fn publish_dispute(
         return Ok(());
     }
     let kind = format!("dispute.{}", name_of(&DisputeStatus::NAMES, after.status).to_lowercase());
-    insert(connection, checkout, None, &kind, &[&after.id], &responses::Dispute::new(after), now)
+    // An appeal repeats statuses, each time with a new deadline.
+    let deadline = after.evidence_due.map(|due| due.to_string()).unwrap_or_default();
+    insert(connection, checkout, None, &kind, &[&after.id, &deadline], &responses::Dispute::new(after), now)
 }
 
 fn add(

@@ -183,9 +183,7 @@ fn decision(visitor: &Visitor, body: &[u8]) -> Result<(Form, String, Author), Fa
 /// Sends a booking to the wallet, and goes to a page that shows the outcome.
 async fn send(pages: &Pages, booking: Booking, path: &str) -> Result<Response, Failure> {
     let (app, path) = (&pages.0.app, format!("{path}?booking={}", booking.id()));
-    sending::send_now(&app.database, &pages.0.wallet, booking, || app.now())
-        .await
-        .map_err(BookingError::from)?;
+    sending::send_now(app, booking).await.map_err(BookingError::from)?;
     Ok(redirect(&path))
 }
 
@@ -232,8 +230,7 @@ pub(super) async fn compare(
 ) -> Result<Response, Failure> {
     visitor.require(Role::Operator, "/mismatches")?;
     visitor.form(&body)?;
-    let app = &pages.0.app;
-    let compared = comparison::run(&app.database, &pages.0.wallet, &app.clearing(), app.now()).await;
+    let compared = crate::books::compare(&pages.0.app).await;
     compared.map_err(|reason| Failure::new(StatusCode::SERVICE_UNAVAILABLE, &reason))?;
     tracing::info!(member = visitor.member.name, "has compared payments and wallet");
     Ok(redirect("/mismatches"))

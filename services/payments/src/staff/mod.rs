@@ -35,7 +35,6 @@ use crate::database::{Connection, DatabaseError};
 use crate::executor::App;
 use crate::exports::Part;
 use crate::spreadsheet::BYTE_ORDER_MARK;
-use crate::wallet::HttpWallet;
 use access::{LoginThrottle, Member, Role, SESSION, Staff, is_equal};
 use axum::Router;
 use axum::body::{Body, Bytes};
@@ -84,7 +83,6 @@ pub(crate) struct Pages(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     app: Arc<App>,
-    wallet: HttpWallet,
     staff: Staff,
     reader: Reader,
     throttle: Mutex<LoginThrottle>,
@@ -93,10 +91,10 @@ struct Shared {
 }
 
 impl Pages {
-    pub(crate) fn new(app: Arc<App>, wallet: HttpWallet, staff: Staff, database: &str, is_tls: bool) -> Self {
+    pub(crate) fn new(app: Arc<App>, staff: Staff, database: &str, is_tls: bool) -> Self {
         let reader = Reader::new(database);
         let (throttle, checks) = (Mutex::default(), Semaphore::new(CHECKS));
-        Self(Arc::new(Shared { app, wallet, staff, reader, throttle, checks, is_tls }))
+        Self(Arc::new(Shared { app, staff, reader, throttle, checks, is_tls }))
     }
 
     /// Streams a CSV download as `next_part` produces it. A failure after the first chunk aborts the
@@ -201,6 +199,8 @@ impl From<DatabaseError> for Failure {
 pub(crate) struct Visitor {
     member: Member,
     form_token: String,
+    /// Why money waits, if it does. Every page says so.
+    obstacle: Option<String>,
 }
 
 impl Visitor {
@@ -210,7 +210,11 @@ impl Visitor {
     }
 
     fn page(&self, title: &str, here: &str, content: &str) -> Response {
-        page(title, Some(&self.member), here, &self.hidden(), content)
+        let notice = |obstacle| {
+            html::alert(format!("Pay-outs, refunds, disputes, debts and fees wait, because {obstacle}."))
+        };
+        let content = self.obstacle.as_ref().map(notice).unwrap_or_default() + content;
+        page(title, Some(&self.member), here, &self.hidden(), &content)
     }
 
     fn may(&self, role: Role) -> bool {
@@ -261,7 +265,8 @@ impl FromRequestParts<Pages> for Visitor {
         let session = cookies.find(|(name, _)| *name == COOKIE_NAME);
         let session = session.and_then(|(_, value)| pages.0.staff.session(value, pages.0.app.now()));
         if let Some((member, until)) = session {
-            return Ok(Self { member: member.clone(), form_token: member.form_token(until) });
+            let obstacle = pages.0.app.books.obstacle();
+            return Ok(Self { member: member.clone(), form_token: member.form_token(until), obstacle });
         }
         let next = parts.uri.path_and_query().map_or("/", |path| path.as_str());
         let next = if parts.method == Method::GET { next } else { "/" };

@@ -208,6 +208,7 @@ fn money_that_leaves_is_loaded_as_it_was_stored_at_every_step() {
         paid.plan(NOW);
         checkouts::store(&mut connection, &before, &paid, "clearing-sandbox", NOW).unwrap();
         let report = DisputeReport {
+            has_unreadable_fee: false,
             id: "dp_1".to_owned(),
             payment: "pi_1".to_owned(),
             amount: amount("12.55"),

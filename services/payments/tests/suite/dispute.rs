@@ -52,6 +52,7 @@ impl World {
     fn new(seed: u64) -> Self {
         let mut random = SmallRng::seed_from_u64(seed);
         let report = |number: i64| DisputeReport {
+            has_unreadable_fee: false,
             id: format!("dp_{number}"),
             payment: format!("pi_{number}"),
             amount: cents(random.random_range(1..10_000)),
@@ -117,7 +118,7 @@ impl World {
             ),
             Action::Ask => {
                 let report = self.reports.iter().find(|report| report.id == dispute.id).unwrap();
-                Input::Report(report.clone())
+                Input::Current(report.clone(), dispute.next_poll)
             }
             Action::Take(index) => {
                 let part = part(index);
@@ -353,6 +354,7 @@ fn a_dispute_is_divided_without_losing_a_cent() {
 #[test]
 fn a_dispute_whose_payment_is_unknown_waits_for_an_operator() {
     let report = DisputeReport {
+        has_unreadable_fee: false,
         id: "dp".to_owned(),
         payment: "pi".to_owned(),
         amount: cents(100),

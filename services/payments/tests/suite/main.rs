@@ -23,6 +23,8 @@ mod reconciliation;
 mod reconciliation_fetch;
 mod reconciliation_history;
 mod reconciliation_property;
+mod restores;
+mod restores_at_random;
 mod returned_money;
 mod sandbox;
 mod service;

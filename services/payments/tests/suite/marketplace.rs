@@ -363,3 +363,33 @@ async fn a_repayment_that_only_the_wallet_remembers_is_not_split_again() {
     world.send_event(&lost_dispute("dp_1", &payment, &all)).await;
     world.comes_to(&[("alice", "400"), ("bob", "250"), ("clearing-sandbox", "-650")]).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dispute_follows_the_providers_current_object_backwards_and_an_unreadable_fee_is_a_mismatch() {
+    let world = start(0).await;
+    let payment = world.buy(&Embedded::checkout("c-1", "EUR", &[("alice", "100.00")]), "pay").await;
+    let id = world.bank(&payment, "result=open").await;
+    world.comes_to(&[("alice", "-15")]).await;
+    let (mut object, path) = (world.object(&format!("disputes/{id}")).await, format!("/v1/disputes/{id}"));
+    object["evidence_details"]["due_by"] = 2_000_000_000.into();
+    object["balance_transactions"][0]["fee"] = "much".into();
+    // The last webhook is an old one that arrives late.
+    let steps = [
+        ("under_review", "under_review", "UNDER_REVIEW"),
+        ("appeal_needs_response", "appeal_needs_response", "EVIDENCE_DUE"),
+        ("won", "won", "WON"),
+        ("lost", "lost", "LOST"),
+        ("won", "lost", "LOST"),
+    ];
+    for (number, (reported, current, shown)) in steps.into_iter().enumerate() {
+        object["status"] = current.into();
+        let (request, answer) = (format!("GET {path}"), object.clone());
+        world.replace_responses(move |line| line.starts_with(&request).then(|| (200, answer.clone())));
+        object["status"] = reported.into();
+        let event = json!({"id": format!("evt_late_{number}"), "type": "charge.dispute.updated", "livemode": false, "data": {"object": object}});
+        assert_eq!(world.send_event(&event).await, 204);
+        let found = world.wait_for(&path, "dispute_status", shown).await;
+        assert!(found["evidence_due"].as_str().unwrap().starts_with("2033-05-18"), "{found}");
+    }
+    assert!(world.output(&["mismatches"]).contains(&format!("the fee of the dispute {id} cannot be read")));
+}

@@ -35,10 +35,13 @@ fn a_charge_id_alone_settles_its_payment_and_the_fee_is_booked_once() {
         assert_eq!(books.read(&report).explained, 1);
         assert_eq!(books.read(&report).statements[0].reading, Reading::Repeated);
         assert_eq!(reconciliations::last_time(&mut books.connection).unwrap(), Some(NOW));
-        let [posting] = &open_postings(&mut books.connection).unwrap()[..] else { panic!("there is one") };
+        let [posting] = &open_postings(&mut books.connection, true).unwrap()[..] else {
+            panic!("there is one")
+        };
+        let posting = &posting.transfer;
         assert_eq!((&*posting.from, &*posting.to, books.fees()), ("payments-fees", CLEARING, 175));
         confirm_posting(&mut books.connection, &posting.transaction_id, NOW).unwrap();
-        assert_eq!(open_postings(&mut books.connection).unwrap().len(), 0);
+        assert_eq!(open_postings(&mut books.connection, true).unwrap().len(), 0);
     });
 }
 

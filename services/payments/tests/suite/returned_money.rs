@@ -149,6 +149,7 @@ impl World {
             returned_fee: Amount::ZERO,
         };
         let report = DisputeReport {
+            has_unreadable_fee: false,
             id: "dp".into(),
             payment: "pi".into(),
             amount: cents(self.history.disputed),

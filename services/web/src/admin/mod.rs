@@ -50,7 +50,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use description::Endpoint;
-use node::metrics::Metrics;
+use node::Started;
 use secrets::LiveOperators;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -84,15 +84,15 @@ pub(crate) fn router(
     control: Control,
     results: Arc<Results>,
     own_session: TrustedSession,
-    metrics: &Metrics,
+    started: &Started,
 ) -> anyhow::Result<Router> {
     let admin = Arc::new(Admin {
         app: Arc::clone(app),
         control,
         results,
         approvals: Approvals::default(),
-        operators: LiveOperators::watch(&app.configuration)?,
-        denials: Denials::register(metrics),
+        operators: LiveOperators::watch(&app.configuration, &started.node)?,
+        denials: Denials::register(&started.metrics),
         own_session,
     });
     let mut endpoints = Router::new();

@@ -51,6 +51,7 @@ mod operators;
 mod page;
 mod passwords;
 mod payments;
+mod payments_after_restores;
 mod payments_over_days;
 mod payments_under_kills;
 mod power_cut;

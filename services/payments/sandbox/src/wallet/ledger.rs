@@ -19,7 +19,15 @@ pub(super) enum Hold {
     Expired,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// What a client has attached to a transfer.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Labels {
+    pub(super) code: Option<u16>,
+    pub(super) metadata: Option<BTreeMap<String, String>>,
+    pub(super) value_date: Option<i64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Transfer {
     pub(super) transaction_id: String,
     pub(super) from: String,
@@ -42,6 +50,8 @@ pub(crate) struct Transfer {
     pub(super) timeout: Option<u32>,
     /// When a hold was posted, voided or expired.
     pub(super) ended_at: Option<i64>,
+    #[serde(default)]
+    pub(super) labels: Labels,
 }
 
 pub(super) fn amount_of(text: &str) -> Amount {
@@ -88,7 +98,7 @@ impl Transfer {
     pub(super) fn is_same(&self, other: &Self) -> bool {
         (&self.from, &self.to, &self.amount, &self.currency, &self.legs, self.hold.is_some())
             == (&other.from, &other.to, &other.amount, &other.currency, &other.legs, other.hold.is_some())
-            && self.timeout == other.timeout
+            && (self.timeout, &self.labels) == (other.timeout, &other.labels)
     }
 
     pub(super) fn status(&self) -> &'static str {
@@ -132,8 +142,16 @@ pub(super) struct Step {
     pub(super) hold_id: Option<String>,
     pub(super) currency: String,
     pub(super) at: i64,
+    pub(super) labels: Labels,
     /// Each posting with the account's funds after it.
     pub(super) postings: Vec<(Posting, Funds)>,
+}
+
+/// A change of the ledger, from which a restore rebuilds it.
+#[derive(Debug)]
+enum Change {
+    Account(String),
+    Transfer(Box<Transfer>),
 }
 
 #[derive(Debug, Default)]
@@ -147,11 +165,44 @@ pub(crate) struct Ledger {
     /// Every transfer and every change to a hold, in order. An entry's log position (`seq` in the API) is its
     /// index plus 1.
     pub(super) log: Vec<Step>,
+    /// The log position of each request. A rejected one has the position of the step before it.
+    pub(super) positions: BTreeMap<String, usize>,
+    /// All changes, each with the length of the log after it.
+    changes: Vec<(usize, Change)>,
+    /// For each restore so far, the last position that it has kept.
+    restores: Vec<usize>,
 }
 
 impl Ledger {
     pub(crate) fn open(&mut self, account: String) {
-        self.accounts.insert(account);
+        if self.accounts.insert(account.clone()) {
+            self.changes.push((self.log.len(), Change::Account(account)));
+        }
+    }
+
+    /// Loses everything after a log position, as a cluster does that is restored from a backup.
+    pub(crate) fn restore(&mut self, position: usize) {
+        let Self { changes, mut restores, .. } = std::mem::take(self);
+        for (_, change) in changes.into_iter().take_while(|(length, _)| *length <= position) {
+            match change {
+                Change::Account(account) => self.open(account),
+                Change::Transfer(transfer) => self.apply(*transfer),
+            }
+        }
+        restores.push(self.log.len());
+        self.restores = restores;
+    }
+
+    /// The number of the current history. Each restore begins a new one.
+    pub(super) fn history(&self) -> usize {
+        self.restores.len() + 1
+    }
+
+    /// Whether the log still has a position that a client has read in `history`.
+    pub(super) fn has(&self, position: usize, history: usize) -> bool {
+        let later = history.checked_sub(1).and_then(|earlier| self.restores.get(earlier..));
+        position <= self.log.len()
+            && later.is_some_and(|restores| restores.iter().all(|kept| position <= *kept))
     }
 
     /// Applies a transfer, a new hold, or a hold's post, void or expiry.
@@ -175,8 +226,17 @@ impl Ledger {
         };
         if !postings.is_empty() {
             let (currency, at) = (transfer.currency.clone(), transfer.ended_at.unwrap_or(transfer.at));
-            self.log.push(Step { transaction_id, hold_id, currency, at, postings });
+            self.log.push(Step {
+                transaction_id,
+                hold_id,
+                currency,
+                at,
+                labels: transfer.labels.clone(),
+                postings,
+            });
         }
+        self.positions.entry(id.clone()).or_insert(self.log.len());
+        self.changes.push((self.log.len(), Change::Transfer(Box::new(transfer.clone()))));
         self.transfers.insert(id, transfer);
     }
 

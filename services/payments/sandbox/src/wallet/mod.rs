@@ -13,8 +13,9 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use http_common::problem::ProblemDetails;
-use ledger::{Funds, Hold, amount_of, has_overdraft};
+use ledger::{Funds, Hold, Labels, amount_of, has_overdraft};
 use payments_values::money::{Amount, Currency};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -32,11 +33,12 @@ pub(super) fn router() -> Router<Sandbox> {
         .route("/v1/wallet/accounts/{account}", get(show_account))
         .route("/v1/wallet/balance_transfer", post(transfer))
         .route("/v1/wallet/transfers", post(transfer_legs))
-        .route("/v1/wallet/transfers/{id}", get(show_transfer))
+        .route("/v1/wallet/transfers/{id}", get(show_transfer).delete(block))
         .route("/v1/wallet/holds", post(hold))
         .route("/v1/wallet/holds/{id}/post", post(post_hold))
         .route("/v1/wallet/holds/{id}/void", post(void_hold))
         .route("/v1/wallet/postings", get(postings))
+        .route("/wallet/restore", post(restore))
 }
 
 async fn open_account(State(sandbox): State<Sandbox>, body: String) -> Response {
@@ -85,23 +87,54 @@ async fn postings(State(sandbox): State<Sandbox>, RawQuery(query): RawQuery) -> 
     let query = query_of(query.as_deref());
     let (after, limit) = (number_in(&query, "after").unwrap_or(0), number_in(&query, "limit").unwrap_or(100));
     let state = sandbox.lock();
-    let log = &state.ledger.log;
+    let history = query.get("history").and_then(|text| usize::from_str_radix(text, 16).ok());
+    if !state.ledger.has(after, history.unwrap_or(state.ledger.history())) {
+        return problem(StatusCode::CONFLICT, "historyLost");
+    }
+    let (log, code) = (&state.ledger.log, number_in(&query, "code"));
     let mut postings = Vec::new();
     let mut last = after;
     for (step, position) in log.iter().zip(1..).skip(after).take(limit.div_ceil(2)) {
         let text = |amount| text_of(amount, &step.currency);
-        for (posting, funds) in &step.postings {
+        let is_wanted = code.is_none() || code == step.labels.code.map(usize::from);
+        for (posting, funds) in step.postings.iter().filter(|_| is_wanted) {
             postings.push(json!({
                 "seq": position, "time": step.at, "account": posting.account, "type": posting.kind,
                 "other_account": posting.other_account, "currency": step.currency, "amount": text(posting.amount),
                 "available": text(funds.available), "withheld": text(funds.withheld),
                 "transaction_id": step.transaction_id, "hold_id": step.hold_id,
+                "code": step.labels.code, "metadata": step.labels.metadata, "value_date": step.labels.value_date,
             }));
         }
         last = position;
     }
     let next = (last < log.len()).then(|| last.to_string());
-    answer(&json!({"postings": postings, "next": next}))
+    let history = format!("{:016x}", state.ledger.history());
+    let body = json!({"postings": postings, "next": next, "history": history});
+    ([("lockstep-seq", log.len().to_string())], answer(&body)).into_response()
+}
+
+/// Makes the wallet lose everything after the log position in the form field `seq`.
+async fn restore(State(sandbox): State<Sandbox>, form: String) -> Response {
+    let Some(position) = number_in(&query_of(Some(&form)), "seq") else {
+        return problem(StatusCode::BAD_REQUEST, "invalidField");
+    };
+    sandbox.lock().record(Entry::WalletRestored(position));
+    answer(&json!({"seq": position}))
+}
+
+/// Consumes an id that is still unused.
+async fn block(State(sandbox): State<Sandbox>, Path(id): Path<String>) -> Response {
+    let (at, refusal) = (sandbox.now().0, Some("cancelled".to_owned()));
+    {
+        let mut state = sandbox.lock();
+        if !state.ledger.transfers.contains_key(&id) {
+            state.record(Entry::Transfer(
+                Transfer { transaction_id: id.clone(), refusal, at, ..Transfer::default() }.into(),
+            ));
+        }
+    }
+    show_transfer(State(sandbox), Path(id)).await
 }
 
 async fn show_transfer(State(sandbox): State<Sandbox>, Path(id): Path<String>) -> Response {
@@ -109,13 +142,13 @@ async fn show_transfer(State(sandbox): State<Sandbox>, Path(id): Path<String>) -
     let Some(known) = state.ledger.transfers.get(&id) else {
         return problem(StatusCode::NOT_FOUND, "unknownTransfer");
     };
-    let Some(currency) = Currency::from_code(&known.currency) else {
-        return problem(StatusCode::NOT_FOUND, "unknownTransfer");
-    };
     let leg =
-        |(account, amount): (String, Amount)| json!({"account": account, "amount": amount.to_text(currency)});
-    let legs: Vec<Value> = known.parts().into_iter().map(leg).collect();
-    answer(&json!({"transaction_id": id, "status": known.status(), "time": known.at, "legs": legs}))
+        |(account, amount)| Some(json!({"account": account, "amount": text_of(amount, &known.currency)?}));
+    let legs: Vec<Value> = known.parts().into_iter().filter_map(leg).collect();
+    answer(&json!({
+        "transaction_id": id, "status": known.status(), "time": known.at, "seq": state.ledger.positions.get(&id),
+        "currency": known.currency, "legs": legs, "metadata": known.labels.metadata, "value_date": known.labels.value_date,
+    }))
 }
 
 /// Executes a transfer or hold idempotently, with injected delays and lost requests or responses.
@@ -129,7 +162,7 @@ async fn execute(sandbox: &Sandbox, read: impl FnOnce(&Value) -> Option<Transfer
     let Some(mut wanted) = read(&body).filter(|wanted| !wanted.transaction_id.is_empty()) else {
         return problem(StatusCode::BAD_REQUEST, "invalidField");
     };
-    wanted.at = sandbox.now().0;
+    (wanted.at, wanted.labels) = (sandbox.now().0, Labels::deserialize(&body).unwrap_or_default());
     let mut state = sandbox.lock();
     let known = state.ledger.transfers.get(&wanted.transaction_id).cloned();
     let done = known.unwrap_or_else(|| {
@@ -140,7 +173,7 @@ async fn execute(sandbox: &Sandbox, read: impl FnOnce(&Value) -> Option<Transfer
             wanted.refusal = moved.is_zero().then(|| "insufficientFunds".to_owned());
         }
         wanted.refusal = wanted.refusal.take().or(state.ledger.rejection(&wanted).map(str::to_owned));
-        state.record(Entry::Transfer(wanted.clone()));
+        state.record(Entry::Transfer(wanted.clone().into()));
         wanted.clone()
     });
     drop(state);
@@ -167,16 +200,12 @@ fn read_transfer(body: &Value, hold: Option<Hold>) -> Option<Transfer> {
         to: text(body, "to_account"),
         amount: text(body, "amount"),
         currency: text(body, "currency"),
-        refusal: None,
-        moved: None,
-        legs: Vec::new(),
         hold,
-        at: 0,
         timeout: hold
             .and(body["timeout"].as_u64())
             .and_then(|seconds| seconds.try_into().ok())
             .filter(|seconds| *seconds > 0),
-        ended_at: None,
+        ..Transfer::default()
     })
 }
 
@@ -188,17 +217,9 @@ fn read_legs(body: &Value) -> Option<Transfer> {
     let is_balanced = amounts.iter().copied().sum::<Amount>().is_zero();
     (is_balanced && !amounts.contains(&Amount::ZERO)).then(|| Transfer {
         transaction_id: text(body, "transaction_id"),
-        from: String::new(),
-        to: String::new(),
-        amount: String::new(),
         currency: text(body, "currency"),
-        refusal: None,
-        moved: None,
         legs,
-        hold: None,
-        at: 0,
-        timeout: None,
-        ended_at: None,
+        ..Transfer::default()
     })
 }
 
@@ -236,7 +257,7 @@ async fn end_hold(sandbox: &Sandbox, id: &str, end: Hold) -> Response {
         None => return problem(StatusCode::NOT_FOUND, "unknownTransfer"),
         Some(Hold::Held) => {
             let (open, ended_at) = (known.expect("it has a hold"), Some(sandbox.now().0));
-            state.record(Entry::Transfer(Transfer { hold: Some(end), ended_at, ..open }));
+            state.record(Entry::Transfer(Transfer { hold: Some(end), ended_at, ..open }.into()));
         }
         Some(ended) if ended != end => return problem(StatusCode::CONFLICT, "holdFinished"),
         Some(_) => {}

@@ -202,6 +202,11 @@ fn mismatches(connection: &mut Connection) -> Result<StoredMismatches, DatabaseE
         }
         Ok(())
     })?;
+    stored.stand_ins = connection.column(
+        "SELECT mismatch_id FROM mismatch WHERE statement_name = 'wallet' AND class <> 'wallet_differs' AND NOT is_explained
+         AND mismatch_id NOT IN (SELECT mismatch_id FROM open_line WHERE mismatch_id IS NOT NULL)",
+        &[],
+    )?;
     stored.open.sort_by_cached_key(|(_, mismatch)| mismatch.date);
     Ok(stored)
 }

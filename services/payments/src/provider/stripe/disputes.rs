@@ -15,7 +15,8 @@ pub(super) const ADDRESS: &str = "/v1/disputes";
 struct Movement {
     created: Option<Time>,
     amount: Amount,
-    fee: Amount,
+    /// `None` if it cannot be read.
+    fee: Option<Amount>,
     currency: Currency,
 }
 
@@ -24,12 +25,8 @@ struct Movement {
 fn movements(dispute: &Value) -> Option<Vec<Movement>> {
     let read = |value: &Value| {
         let currency = currency_of(value)?;
-        // An unreadable fee must not hide the withdrawal. Reconciliation compares the fee later.
-        let fee = optional_amount_in(value, "fee", currency).unwrap_or_else(|| {
-            let (id, fee) = (dispute["id"].to_string(), value["fee"].to_string());
-            tracing::error!("the dispute {id} has the unreadable fee {fee}: book the fee by hand");
-            Amount::ZERO
-        });
+        // An unreadable fee must not hide the withdrawal.
+        let fee = optional_amount_in(value, "fee", currency);
         Some(Movement {
             created: time(value, "created"),
             amount: amount_in(value, "amount", currency)?,
@@ -58,7 +55,8 @@ fn transactions(movements: &[Movement], disputed: Amount, currency: Currency) ->
             |amount: Amount| Amount::from_minor(amount.abs().to_units(3).unwrap_or_default(), currency);
         let share = disputed.portion(units(net), units(first.amount), currency);
         let is_comparable = later.iter().all(|later| later.currency == first.currency);
-        let fees = later.iter().filter(|later| later.currency == currency).map(|later| -later.fee);
+        let fees =
+            later.iter().filter(|later| later.currency == currency).filter_map(|later| Some(-later.fee?));
         Transaction {
             in_balance: Some((movement.amount, movement.currency)),
             returned: is_comparable.then(|| if net.is_negative() { -share } else { share.min(disputed) }),
@@ -88,7 +86,8 @@ pub(super) fn report(value: &Value) -> Option<DisputeReport> {
         payment: id_of(value, "payment_intent").or_else(|| id_of(value, "charge"))?,
         amount,
         currency,
-        fee: movements.first().map(|_| unconverted.map(|first| first.fee).unwrap_or_default()),
+        fee: movements.first().map(|_| unconverted.and_then(|first| first.fee).unwrap_or_default()),
+        has_unreadable_fee: movements.iter().any(|movement| movement.fee.is_none()),
         transactions: transactions(&movements, amount, currency),
         status,
         reason: text(value, "reason").unwrap_or("general").to_owned(),

@@ -30,6 +30,8 @@ pub(super) struct Findings {
     /// The last ordinal used to tell identical mismatches apart, keyed by the id of the first one.
     ordinals: Map<String, u32>,
     explained: BTreeSet<String>,
+    /// The [stand-ins](StoredMismatches::stand_ins) that no mismatch has taken the place of yet.
+    stand_ins: BTreeSet<String>,
     /// The mismatch ids of the gaps between statements that still exist. Any other gap is closed
     /// automatically, unless it was reported at one of `old_statements`. Those were stored before version 5
     /// of the database schema, so their gaps cannot be recomputed.
@@ -98,7 +100,7 @@ impl Mismatch {
 
 impl Findings {
     pub(super) fn new(stored: StoredMismatches) -> Self {
-        let StoredMismatches { open, closed_by_people, automatic, explained } = stored;
+        let StoredMismatches { open, closed_by_people, automatic, explained, stand_ins } = stored;
         let mut states = Map::default();
         states.extend(open.iter().enumerate().map(|(index, (id, _))| (id.clone(), State::Open(index))));
         states.extend(closed_by_people.into_iter().map(|id| (id, State::ClosedByPerson)));
@@ -109,6 +111,7 @@ impl Findings {
             raised: Vec::new(),
             ordinals: Map::default(),
             explained: explained.into_iter().collect(),
+            stand_ins: stand_ins.into_iter().collect(),
             gaps: BTreeSet::new(),
             old_statements: BTreeSet::new(),
             unreported: BTreeSet::new(),
@@ -135,11 +138,17 @@ impl Findings {
     /// Raises a new mismatch. If an identical one exists, the new one gets the next free ordinal.
     pub(super) fn raise(&mut self, mut mismatch: Mismatch) -> MismatchName {
         let mut name = MismatchName { id: mismatch.id(), ordinal: 1 };
+        if self.stand_ins.remove(&name.id) {
+            return name;
+        }
         if self.states.contains_key(&name.id) {
             let last = self.ordinals.entry(name.id.clone()).or_insert(1);
             while self.states.contains_key(&name.id) {
                 *last += 1;
                 name = MismatchName { id: mismatch.clone().with_ordinal(*last).id(), ordinal: *last };
+                if self.stand_ins.remove(&name.id) {
+                    return name;
+                }
             }
             mismatch = mismatch.with_ordinal(name.ordinal);
         }

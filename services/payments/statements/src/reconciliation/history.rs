@@ -220,6 +220,9 @@ pub struct StoredMismatches {
     pub automatic: Vec<String>,
     /// The mismatches in `open` or `closed_by_people` that a later file has explained.
     pub explained: Vec<String>,
+    /// The mismatches in `open` or `closed_by_people` that are known only from a manual booking, because a
+    /// restored database has forgotten their lines. A line that is imported again takes its mismatch over.
+    pub stand_ins: Vec<String>,
 }
 
 /// How a mismatch was resolved.

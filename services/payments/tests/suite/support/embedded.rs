@@ -34,7 +34,7 @@ pub(crate) struct Embedded {
     world: World,
     metrics: String,
     seconds_ahead: Arc<AtomicI64>,
-    clock: TimeSource,
+    pub(crate) clock: TimeSource,
     interception: Arc<Mutex<Interception>>,
     running: Option<(Shutdown, JoinHandle<()>)>,
 }

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail by panicking")]
 
+pub(crate) mod backups;
 pub(crate) mod books;
 pub(crate) mod embedded;
 pub(crate) mod world;

@@ -54,7 +54,12 @@ pub(crate) struct Marketplace {
 impl Marketplace {
     /// Starts everything, and opens the account `alice`. `settings` are further sections of `payments.toml`.
     pub(crate) fn start(settings: &str) -> Self {
-        let hosts = Hosts::with_webs(1, 2, "");
+        Self::start_with("", settings)
+    }
+
+    /// The same with further sections of `cluster.toml`.
+    pub(crate) fn start_with(cluster: &str, settings: &str) -> Self {
+        let hosts = Hosts::with_webs(1, 2, cluster);
         let wallets = [1, 2].map(|web| HttpClient {
             address: hosts.configuration.node(&format!("web-{web}")).unwrap().api.unwrap(),
             token: Some(token_of(web)),
@@ -107,18 +112,61 @@ impl Marketplace {
         answers(&self.shop, "/v1/payments/none");
     }
 
-    fn is_idle(&self) -> std::io::Result<bool> {
-        let mut stream = TcpStream::connect(self.metrics)?;
-        stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
-        Ok(std::io::read_to_string(stream)?.lines().any(|line| line == "payments_due 0"))
+    /// Whether the service's metrics have this line.
+    pub(crate) fn has_metric(&self, line: &str) -> bool {
+        let read = || {
+            let mut stream = TcpStream::connect(self.metrics)?;
+            stream.write_all(b"GET /metrics HTTP/1.0\r\n\r\n")?;
+            std::io::read_to_string(stream)
+        };
+        read().is_ok_and(|metrics| metrics.lines().any(|found| found == line))
+    }
+
+    fn stop_all(&mut self) {
+        // A test may see a transfer in the wallet before the service has recorded it.
+        wait::until("the service is idle", || self.has_metric("payments_due 0"));
+        self.processes.clear();
+        self.hosts.stop_all();
+    }
+
+    pub(crate) fn back_up_cluster(&self) {
+        self.hosts.console("backup --to copy");
+    }
+
+    pub(crate) fn restore_cluster(&mut self) {
+        self.stop_all();
+        self.hosts.console("restore --from copy --accept-loss");
+        self.start_all();
+    }
+
+    fn copy_database(&mut self, from: &str, to: &str) {
+        self.stop_all();
+        for ending in ["", "-wal", "-shm"] {
+            let [from, to] = [from, to].map(|name| self.hosts.path(&format!("{name}{ending}")));
+            let _ = std::fs::remove_file(&to);
+            assert!(std::fs::copy(from, to).is_ok() || !ending.is_empty());
+        }
+        self.start_all();
+    }
+
+    pub(crate) fn back_up_database(&mut self) {
+        self.copy_database("payments.db", "backup.db");
+    }
+
+    pub(crate) fn restore_database(&mut self) {
+        self.copy_database("backup.db", "payments.db");
+    }
+
+    pub(crate) fn set_status(&self, account: &str, status: &str) {
+        self.hosts.console(&format!(
+            "account {} {status} --by test --why test --yes",
+            self.open_account(0, account)
+        ));
     }
 
     /// Stops everything, and starts it again so many days later.
     pub(crate) fn advance(&mut self, days: i64) {
-        // A test may see a transfer in the wallet before the service has recorded it.
-        wait::until("the service is idle", || self.is_idle().unwrap_or(false));
-        self.processes.clear();
-        self.hosts.stop_all();
+        self.stop_all();
         self.days += days;
         for host in [0, 1] {
             self.hosts.set_clock(host, self.days * DAY_SECONDS);

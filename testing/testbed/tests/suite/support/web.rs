@@ -111,7 +111,8 @@ impl HttpClient {
             }
         };
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).unwrap_or(0);
-        Ok(Response { status, body: serde_json::from_str(&body).unwrap_or(Value::Null), head })
+        let table = || if head.contains("text/csv") { body.as_str().into() } else { Value::Null };
+        Ok(Response { status, body: serde_json::from_str(&body).unwrap_or_else(|_| table()), head })
     }
 }
 

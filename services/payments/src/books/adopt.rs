@@ -1,0 +1,107 @@
+//! Takes what a restored database has forgotten from the causes that the wallet has stored. This covers what
+//! the provider's records cannot explain: the decisions of staff, and the bookings of reconciliations.
+
+use super::Cause;
+use super::cause::DisputeCause;
+use super::difference::Difference;
+use crate::bookings::Author;
+use crate::database::stories::{self, Fact};
+use crate::database::{Connection, DatabaseError, advances, bookings, debtors, disputes, ledger_entries};
+use crate::dispute::Dispute;
+use crate::executor::flows::story_of;
+use crate::money::Amount;
+use crate::time::Time;
+use crate::wallet::Transfer;
+
+/// What an adoption needs beside the operation.
+#[derive(Clone, Debug)]
+pub(super) struct Context {
+    /// Who has confirmed the repair.
+    pub(super) author: Author,
+    pub(super) clearing: String,
+    pub(super) keeps_commission: bool,
+    pub(super) now: Time,
+}
+
+/// Stores the decision behind a forgotten operation, if it has one and the database allows it. The operation
+/// is booked as soon as the executor has replayed it. Idempotent.
+pub(super) fn adopt(
+    connection: &mut Connection,
+    forgotten: &Difference,
+    context: &Context,
+) -> Result<(), DatabaseError> {
+    let at = forgotten.recorded.executed_at;
+    let is_booked = ledger_entries::has_transfer(connection, &forgotten.recorded.operation.id)?;
+    match (&forgotten.recorded.operation.cause, forgotten.movement.to_plain()) {
+        _ if is_booked => Ok(()),
+        (Cause::Dispute(part), _) => dispute(connection, part, context),
+        (Cause::WriteOff { debtor }, Some(transfer)) => write_off(connection, debtor, &transfer, context),
+        (Cause::ManualBooking { mismatch, class, reverses }, Some(transfer)) => {
+            let reason = "taken from the wallet after the database was restored".to_owned();
+            let author = Author { name: context.author.name.clone(), reason };
+            bookings::recover(connection, [mismatch, class], transfer, reverses.clone(), author, at)
+        }
+        (Cause::Reconciliation, Some(transfer)) => advances::add(connection, &transfer, at),
+        _ => Ok(()),
+    }
+}
+
+fn write_off(
+    connection: &mut Connection,
+    debtor: &str,
+    transfer: &Transfer,
+    context: &Context,
+) -> Result<(), DatabaseError> {
+    let Some(account) = debtors::account_of(connection, debtor)? else { return Ok(()) };
+    let Some(mut before) = debtors::load(connection, &account, transfer.currency)? else { return Ok(()) };
+    // A request in the backup is the one that the wallet has executed since, and still has its author.
+    let reason = || {
+        format!(
+            "written off before the database was restored, and taken from the wallet by {}",
+            context.author.name
+        )
+    };
+    let reason = before.write_off.take().map_or_else(reason, |(_, reason)| reason);
+    before.write_off = Some((transfer.amount, reason));
+    let mut after = before.clone();
+    after.apply_write_off();
+    // The id covers the sum of all write-offs. If it differs, the debt is not the one that was written off.
+    if after.write_off_id() != transfer.transaction_id {
+        return Ok(());
+    }
+    debtors::store(connection, &before, &after, context.now)
+}
+
+fn dispute(
+    connection: &mut Connection,
+    cause: &DisputeCause,
+    context: &Context,
+) -> Result<(), DatabaseError> {
+    let Some(before) = disputes::load(connection, &cause.dispute)? else { return Ok(()) };
+    let (mut after, now) = (before.clone(), context.now);
+    let returned = cause.returned.as_deref().and_then(|text| Amount::parse(text).ok());
+    let transaction =
+        cause.transaction.parse().ok().and_then(|index: usize| after.transactions.get_mut(index));
+    if let Some(transaction) = transaction {
+        transaction.returned = transaction.returned.or(returned);
+    }
+    let last = after.parts.last().map(|part| part.assignment);
+    if let Some(last) = last.filter(|last| *last < cause.assignment()) {
+        let order = cause.assigned_order.as_deref().unwrap_or(&cause.order);
+        // An assignment that changed nothing has left no transfer, but the ids of later ones count it.
+        for _ in last + 1..cause.assignment() {
+            after.assign(order, after.payers().cloned().collect(), now);
+        }
+        let Some((_, parts)) =
+            disputes::locate(connection, &after, Some(order), context.keeps_commission, now)?
+        else {
+            return Ok(());
+        };
+        let recorded = disputes::recorded_parts(connection, &after, cause.assignment())?;
+        after.assign(order, recorded.unwrap_or(parts), now);
+        let Author { name, reason } = &context.author;
+        let note = format!("{name} takes its assignment to the order {order} from the wallet: {reason}");
+        stories::record(connection, &story_of::<Dispute>(&after.id), now, &Fact::Operator.note(note))?;
+    }
+    disputes::store(connection, &before, &after, &context.clearing, now)
+}

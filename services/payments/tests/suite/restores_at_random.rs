@@ -1,0 +1,345 @@
+//! Weeks of business, during which the wallet, the database or both are restored at random. What each seller is
+//! worth is computed from the business alone.
+
+use crate::support::backups::with_restorable_databases;
+use crate::support::embedded::{DAY, Embedded};
+use payments::money::Amount;
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use testing::wait::Deadline;
+
+const SELLERS: [&str; 3] = ["alice", "bob", "carol"];
+const DAYS: u32 = 21;
+/// The sandbox's fee for a dispute, in cents. It is not returned.
+const FEE: i64 = 1_500;
+
+fn text(cents: i64) -> String {
+    format!("{}.{:02}", cents / 100, cents % 100)
+}
+
+/// A paid checkout, whose orders all have the same price.
+#[derive(Clone)]
+struct Sale {
+    id: String,
+    payment: String,
+    sellers: Vec<&'static str>,
+    price: i64,
+    /// Whether it was ever disputed.
+    is_disputed: bool,
+}
+
+struct OpenDispute {
+    id: String,
+    sale: Sale,
+    cents: i64,
+    /// The sellers who bear it, in equal shares.
+    payers: Vec<&'static str>,
+    /// How much of it the marketplace has written off.
+    written_off: i64,
+}
+
+/// What has happened since a backup.
+#[derive(Default)]
+struct Since {
+    checkouts: Vec<Value>,
+    has_decision: bool,
+    has_wallet_restore: bool,
+}
+
+struct Business {
+    world: Embedded,
+    random: SmallRng,
+    /// Each seller's money less its debts, in cents.
+    worth: BTreeMap<&'static str, i64>,
+    /// The dispute that alone has caused a seller's debt.
+    sole_cause: BTreeMap<&'static str, String>,
+    /// The cents that the provider must have paid to each connected account, and refunded in all.
+    paid_out: BTreeMap<String, i64>,
+    refunded: i64,
+    connected: BTreeMap<&'static str, String>,
+    sales: Vec<Sale>,
+    disputes: Vec<OpenDispute>,
+    wallet_backup: String,
+    since_database: Since,
+    since_wallet: Since,
+    story: Vec<String>,
+}
+
+impl Business {
+    fn change(&mut self, seller: &'static str, cents: i64) {
+        *self.worth.entry(seller).or_default() += cents;
+        if cents < 0 {
+            self.sole_cause.remove(seller);
+        }
+    }
+
+    fn decide(&mut self, words: &[&str]) {
+        self.story.push(words.join(" "));
+        self.world.output(&[words, &["--by", "anna", "--why", "a test"]].concat());
+        (self.since_database.has_decision, self.since_wallet.has_decision) = (true, true);
+    }
+
+    async fn sell(&mut self, id: String) {
+        let (first, price) = (self.random.random_range(0..3), 200 * self.random.random_range(5..100));
+        let sellers: Vec<_> =
+            (0..self.random.random_range(1..=2)).map(|n| SELLERS[(first + n) % 3]).collect();
+        let amount = text(price);
+        let orders: Vec<_> = sellers.iter().map(|seller| (*seller, &*amount)).collect();
+        let checkout = Embedded::checkout(&id, "EUR", &orders);
+        self.story.push(format!("sale {id}: {orders:?}"));
+        let payment = self.world.buy(&checkout, "pay").await;
+        self.since_database.checkouts.push(checkout);
+        sellers.iter().for_each(|seller| self.change(seller, price));
+        self.sales.push(Sale { id, payment, sellers, price, is_disputed: false });
+    }
+
+    /// Refunds a part of an order, or has the bank dispute a part of the checkout.
+    async fn take_back(&mut self, id: String) {
+        let mut sale = self.sales.swap_remove(self.random.random_range(0..self.sales.len()));
+        let cents = 2 * self.random.random_range(sale.price / 4..=sale.price / 2);
+        if sale.is_disputed || self.random.random_bool(0.3) {
+            self.story.push(format!("refund {id} of {}: {cents}", sale.id));
+            let path = format!("/v1/payments/{}-{}", sale.id, sale.sellers[0]);
+            let body = json!({"refund_id": id, "amount": text(cents), "allow_debt": true});
+            let (status, answer) = self.world.request(&format!("{path}/refunds"), body).await;
+            assert_eq!(status, 201, "{answer}");
+            self.refunded += cents;
+            return self.change(sale.sellers[0], -cents);
+        }
+        sale.is_disputed = true;
+        let id = self.world.bank(&sale.payment, &format!("result=open&amount={cents}")).await;
+        self.story.push(format!("dispute {id} of {}: {cents}", sale.id));
+        for seller in sale.sellers.clone() {
+            let is_sole_cause = self.worth[seller] >= 0 && sale.sellers.len() == 1;
+            self.change(seller, -(cents + FEE) / sale.sellers.len() as i64);
+            self.sole_cause.extend(is_sole_cause.then(|| (seller, id.clone())));
+        }
+        self.disputes.push(OpenDispute { id, payers: sale.sellers.clone(), sale, cents, written_off: 0 });
+    }
+
+    fn assign(&mut self) {
+        let Some(dispute) = self.disputes.iter_mut().find(|dispute| dispute.payers.len() == 2) else {
+            return;
+        };
+        let freed = dispute.payers.swap_remove(self.random.random_range(0..2));
+        let (payer, half) = (dispute.payers[0], (dispute.cents + FEE) / 2);
+        let (id, order) = (dispute.id.clone(), format!("{}-{payer}", dispute.sale.id));
+        self.change(freed, half);
+        self.change(payer, -half);
+        self.decide(&["dispute", &id, "--order", &order]);
+    }
+
+    async fn end_dispute(&mut self) {
+        let dispute = self.disputes.remove(0);
+        let is_won = self.random.random_bool(0.7);
+        self.story.push(format!("{} ends, won: {is_won}", dispute.id));
+        self.world.bank(&dispute.id, if is_won { "result=won" } else { "result=lost" }).await;
+        if is_won {
+            for seller in &dispute.payers {
+                self.change(
+                    seller,
+                    (dispute.cents - dispute.written_off).max(0) / dispute.payers.len() as i64,
+                );
+            }
+            let path = format!("/v1/disputes/{}", dispute.id);
+            self.world.wait_for(&path, "dispute_status", "WON").await;
+            self.sales.push(dispute.sale);
+        }
+    }
+
+    /// Writes off a debt, if the model can tell which open dispute it belongs to.
+    fn write_off(&mut self) {
+        for seller in SELLERS {
+            let (debt, cause) = (-self.worth[seller], self.sole_cause.get(seller));
+            let mut open: Vec<_> =
+                self.disputes.iter_mut().filter(|it| it.sale.sellers.contains(&seller)).collect();
+            if debt <= 0 || (!open.is_empty() && cause.is_none()) {
+                continue;
+            }
+            open.iter_mut()
+                .filter(|dispute| Some(&dispute.id) == cause)
+                .for_each(|it| it.written_off += debt);
+            self.change(seller, debt);
+            return self.decide(&["write-off", seller]);
+        }
+    }
+
+    async fn pay_out(&mut self, id: String) {
+        let seller = SELLERS[self.random.random_range(0..3)];
+        let cents = self.worth[seller] * self.random.random_range(8..=10) / 10;
+        if cents <= 0 {
+            return;
+        }
+        self.story.push(format!("pay-out {id} to {seller}: {cents}"));
+        let body = json!({"pay_out_id": id, "account": seller, "amount": text(cents), "currency": "EUR"});
+        let (status, answer) = self.world.request("/v1/pay-outs", body).await;
+        assert_eq!(status, 201, "{answer}");
+        self.change(seller, -cents);
+        *self.paid_out.entry(self.connected[seller].clone()).or_default() += cents;
+    }
+
+    /// Waits until the sellers are worth what the model says, and checks that they stay so once all work is done.
+    async fn check(&self) {
+        let expected = self.worth.values().map(|cents| Amount::from_units(*cents, 2)).collect::<Vec<_>>();
+        let deadline = Deadline::start();
+        loop {
+            let mut found = Vec::new();
+            for seller in SELLERS {
+                found.push(self.world.net(seller, "EUR").await);
+            }
+            if found == expected {
+                self.world.settle().await;
+                break;
+            }
+            assert!(deadline.is_ahead(), "{found:?}, not {expected:?}, after\n{}", self.story.join("\n"));
+            self.world.advance(2);
+            crate::support::world::pause().await;
+        }
+        for (seller, expected) in SELLERS.into_iter().zip(expected) {
+            assert_eq!(
+                self.world.net(seller, "EUR").await,
+                expected,
+                "{seller} after\n{}",
+                self.story.join("\n")
+            );
+        }
+    }
+
+    async fn check_provider(&self) {
+        let list = async |name: &str| self.world.object(&format!("{name}?limit=100")).await["data"].clone();
+        let mut paid_out = BTreeMap::<String, i64>::new();
+        for transfer in list("transfers").await.as_array().unwrap() {
+            let destination = transfer["destination"].as_str().unwrap().to_owned();
+            *paid_out.entry(destination).or_default() += transfer["amount"].as_i64().unwrap();
+        }
+        let refunds = list("refunds").await;
+        let refunded: i64 = refunds.as_array().unwrap().iter().map(|it| it["amount"].as_i64().unwrap()).sum();
+        assert_eq!((&paid_out, refunded), (&self.paid_out, self.refunded), "{}", self.story.join("\n"));
+    }
+
+    /// The ledger entries with their days, which statements are made of.
+    fn entries(&self) -> Vec<String> {
+        let sql = "SELECT substr(confirmed_at, 1, 10) || ' ' || entry_id || ' ' || debit_account || ' ' || credit_account || ' ' || amount
+                   FROM ledger_entry";
+        let mut entries = self.world.in_database(|database| database.column::<String>(sql, &[]).unwrap());
+        entries.sort();
+        entries
+    }
+
+    /// Follows the guide: the shop sends its checkouts again, and an operator runs the repair.
+    async fn restore(&mut self, restores_wallet: bool, restores_database: bool) {
+        self.story
+            .push(format!("restore of the wallet: {restores_wallet}, of the database: {restores_database}"));
+        let entries = self.entries();
+        if restores_wallet {
+            if restores_database {
+                self.world.stop_service();
+            }
+            self.world.restore_wallet(&self.wallet_backup).await;
+        }
+        if restores_database {
+            self.world.restore_database().await;
+            for checkout in &self.since_database.checkouts {
+                assert_eq!(self.world.request("/v1/payments", checkout.clone()).await.0, 201);
+            }
+        }
+        let (do_agree, report) = self.world.repair();
+        self.story.push(report);
+        assert!(do_agree, "{}", self.story.join("\n"));
+        self.check().await;
+        self.check_provider().await;
+        if restores_wallet && restores_database {
+            // What both stores have lost is booked again in another order, and as of today.
+            self.sole_cause.clear();
+            self.back_up_database().await;
+        } else if restores_wallet || !self.since_database.has_wallet_restore {
+            assert_eq!(self.entries(), entries, "{}", self.story.join("\n"));
+        }
+        if restores_wallet {
+            self.since_database.has_wallet_restore = true;
+            self.back_up_wallet().await;
+        }
+    }
+
+    async fn back_up_database(&mut self) {
+        self.story.push("backup of the database".to_owned());
+        self.world.back_up_database().await;
+        self.since_database = Since::default();
+    }
+
+    async fn back_up_wallet(&mut self) {
+        self.story.push("backup of the wallet".to_owned());
+        (self.wallet_backup, self.since_wallet) = (self.world.back_up_wallet().await, Since::default());
+    }
+
+    async fn run_day(&mut self, day: u32) {
+        // Begin each day just after midnight, so that no transfer is confirmed on the day after its execution.
+        self.world.advance(DAY - self.world.clock.now().seconds() % DAY + 60);
+        self.sell(format!("c-{day}")).await;
+        for step in 0..4 {
+            match self.random.random_range(0..10) {
+                0..3 if !self.sales.is_empty() => self.take_back(format!("r-{day}-{step}")).await,
+                3..6 => self.pay_out(format!("p-{day}-{step}")).await,
+                6 => self.assign(),
+                7 if !self.disputes.is_empty() => self.end_dispute().await,
+                _ => self.write_off(),
+            }
+            self.check().await;
+        }
+        // A decision that both stores have lost leaves no trace, so staff would have to repeat it.
+        let may_lose_both = !(self.since_database.has_decision && self.since_wallet.has_decision);
+        match (day % 3, self.random.random_range(0..3)) {
+            (2, 0) => self.restore(true, false).await,
+            (2, choice) => self.restore(choice == 1 && may_lose_both, true).await,
+            (0, 0) => self.back_up_database().await,
+            (0, 1) => self.back_up_wallet().await,
+            _ => {}
+        }
+    }
+}
+
+async fn run(database: &str, seed: u64) {
+    let world = Embedded::start(database, 0, "", "[pay_out]\nafter = \"0d\"\n").await;
+    world.dashboard("balance", "amount=100000000&currency=eur").await;
+    let mut connected = BTreeMap::new();
+    for seller in SELLERS {
+        connected.insert(seller, world.connect(seller, json!({})).await);
+    }
+    let (sole_cause, paid_out, sales, disputes, since_database, since_wallet, wallet_backup) =
+        Default::default();
+    let mut business = Business {
+        world,
+        random: SmallRng::seed_from_u64(seed),
+        worth: SELLERS.map(|seller| (seller, 0)).into(),
+        sole_cause,
+        paid_out,
+        refunded: 0,
+        connected,
+        sales,
+        disputes,
+        wallet_backup,
+        since_database,
+        since_wallet,
+        story: vec![format!("seed {seed}")],
+    };
+    business.back_up_database().await;
+    business.back_up_wallet().await;
+    for day in 0..DAYS {
+        business.run_day(day).await;
+    }
+    business.check_provider().await;
+    assert_eq!(business.world.output(&["list", "--stopped"]), "", "{}", business.story.join("\n"));
+    let story = business.story.join("\n");
+    assert!(story.contains("the wallet has lost") || story.contains("the database lacks"), "{story}");
+}
+
+/// `LOCKSTEP_TEST_SEED` selects other weeks.
+#[test]
+fn after_each_repair_every_seller_has_what_the_model_says_and_nobody_was_paid_twice() {
+    let seed = std::env::var("LOCKSTEP_TEST_SEED").map_or(0, |seed| seed.parse().unwrap());
+    with_restorable_databases(async |database: &str| {
+        run(database, 2 * seed + u64::from(database != "payments.db")).await;
+    });
+}

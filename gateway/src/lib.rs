@@ -9,6 +9,7 @@
 //! | `service`, `duplicate_process` | the process: sockets, startup and shutdown |
 //! | `node` | drives the frontend and the link |
 //! | `link`, `commit` | sends commands, receives events, and holds them until they commit |
+//! | `report_loggers` | chooses the loggers that may supply missed reports |
 //! | `backpressure`, `halt`, `stall`, `latency` | monitors whether the cluster keeps up |
 //!
 //! Only `service` and `duplicate_process` do I/O directly; everything else goes through ports. In each cycle
@@ -41,6 +42,7 @@ mod halt;
 mod latency;
 mod link;
 mod node;
+mod report_loggers;
 mod service;
 mod settings;
 mod stall;

@@ -17,6 +17,7 @@ use crate::backpressure::Backpressure;
 use crate::commit::{CommitGate, Release};
 use crate::halt::TradingHalt;
 use crate::latency::{LatencyHistograms, LatencyTracker};
+use crate::report_loggers::ReportLoggers;
 use crate::settings::GatewaySettings;
 use anyhow::Context;
 use archive::{
@@ -117,6 +118,7 @@ pub(crate) struct GatewayLink<T: Transport> {
     /// The number of outstanding fetches of missed reports. They are next polled at `report_poll_at`.
     pending_reports: usize,
     report_poll_at: Nanos,
+    report_loggers: ReportLoggers,
     backpressure: Backpressure,
     quorum: LoggerQuorum,
     /// Whether a majority of the loggers was silent at the last check.
@@ -163,6 +165,7 @@ impl<T: Transport> GatewayLink<T> {
             unconfigured_epoch: Epoch(0),
             pending_reports: 0,
             report_poll_at: Nanos(0),
+            report_loggers: ReportLoggers::default(),
         }
     }
 
@@ -214,6 +217,9 @@ impl<T: Transport> GatewayLink<T> {
                 Message::HotEngine(hot) => self.handle_hot(hot),
                 Message::Heartbeat(heartbeat) if heartbeat.role == Role::Logger => {
                     self.quorum.handle_heartbeat(now, from);
+                    if self.report_loggers.handle_heartbeat(from, heartbeat.position.epoch) {
+                        self.ports.missed_reports.allow_only(self.report_loggers.allowed());
+                    }
                 }
                 Message::Heartbeat(heartbeat) if heartbeat.role == Role::Engine => {
                     let committed = self.following.committed().seq;
@@ -262,6 +268,8 @@ impl<T: Transport> GatewayLink<T> {
         self.following.handle_leader_commit(epoch, committed);
         if let Some(first) = news {
             self.latency.handle_new_epoch();
+            self.report_loggers.handle_epoch(epoch);
+            self.ports.missed_reports.allow_only(self.report_loggers.allowed());
             // Accept the next hot engine announcement whatever its term. Terms restart at 1 if the
             // supervisors began with an empty control log.
             self.hot = None;

@@ -85,7 +85,8 @@ fn ports<F: Frontend>(started: &Started) -> anyhow::Result<GatewayPorts<Multicas
     let Started { description: configuration, node, .. } = started;
     let loggers = configuration.loggers();
     let beginnings = MetadataLoader { cluster: configuration.cluster_id(), check: F::check_snapshot };
-    let recall = ReportFetcher::start(configuration.event_peers())
+    let event_loggers = configuration.event_loggers().map(|logger| (logger.id, configuration.peer(logger)));
+    let recall = ReportFetcher::start(event_loggers.collect())
         .context("cannot start the thread that fetches events that clients have missed")?;
     Ok(GatewayPorts {
         control: started.control_group()?,

@@ -77,6 +77,8 @@ struct TestReportSource {
 }
 
 impl ReportSource for TestReportSource {
+    fn allow_only(&mut self, _loggers: Vec<wire::NodeId>) {}
+
     fn request(&mut self, wanted: ReportRange, upto: Outbound) {
         self.wanted.push((wanted, upto));
     }

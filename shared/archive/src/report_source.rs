@@ -7,8 +7,9 @@ use seal::Peer;
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Debug;
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use wire::{Outbound, SessionId, prelude};
+use wire::{NodeId, Outbound, SessionId, prelude};
 
 /// The timeout for connecting to a logger.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
@@ -28,6 +29,9 @@ pub struct FetchedReports {
 
 /// A source of missed reports. Its methods do not block.
 pub trait ReportSource: Debug + Send {
+    /// Sets the loggers that are known to hold the caller's history. No other is asked, and at first none is.
+    fn allow_only(&mut self, loggers: Vec<NodeId>);
+
     /// Requests a range of one session's reports. None of them may be later than event `upto`.
     fn request(&mut self, wanted: ReportRange, upto: Outbound);
 
@@ -40,6 +44,8 @@ pub trait ReportSource: Debug + Send {
 pub struct NoReportSource;
 
 impl ReportSource for NoReportSource {
+    fn allow_only(&mut self, _loggers: Vec<NodeId>) {}
+
     fn request(&mut self, _wanted: ReportRange, _upto: Outbound) {}
 
     fn poll(&mut self) -> Option<FetchedReports> {
@@ -50,6 +56,7 @@ impl ReportSource for NoReportSource {
 /// The node's non-blocking handle to the thread that fetches reports from the loggers.
 #[derive(Debug)]
 pub struct ReportFetcher {
+    allowed: Arc<Mutex<Vec<NodeId>>>,
     requests: Sender<(ReportRange, Outbound)>,
     found: Receiver<FetchedReports>,
 }
@@ -59,17 +66,22 @@ impl ReportFetcher {
     ///
     /// # Errors
     /// The thread cannot be started.
-    pub fn start(loggers: Vec<Peer>) -> std::io::Result<Self> {
+    pub fn start(loggers: Vec<(NodeId, Peer)>) -> std::io::Result<Self> {
         let (requests, wanted) = channel();
         let (finds, found) = channel();
-        std::thread::Builder::new()
-            .name("recall".to_owned())
-            .spawn(move || ReportThread { loggers, wanted, finds, waiting: VecDeque::new() }.run())?;
-        Ok(Self { requests, found })
+        let allowed = Arc::default();
+        let thread =
+            ReportThread { loggers, allowed: Arc::clone(&allowed), wanted, finds, waiting: VecDeque::new() };
+        std::thread::Builder::new().name("recall".to_owned()).spawn(move || thread.run())?;
+        Ok(Self { allowed, requests, found })
     }
 }
 
 impl ReportSource for ReportFetcher {
+    fn allow_only(&mut self, loggers: Vec<NodeId>) {
+        *self.allowed.lock().unwrap_or_else(PoisonError::into_inner) = loggers;
+    }
+
     fn request(&mut self, wanted: ReportRange, upto: Outbound) {
         // If the fetch thread has exited, the request is never answered.
         let _ = self.requests.send((wanted, upto));
@@ -82,7 +94,8 @@ impl ReportSource for ReportFetcher {
 
 /// The state of the background thread that serves a `ReportFetcher`.
 struct ReportThread {
-    loggers: Vec<Peer>,
+    loggers: Vec<(NodeId, Peer)>,
+    allowed: Arc<Mutex<Vec<NodeId>>>,
     wanted: Receiver<(ReportRange, Outbound)>,
     finds: Sender<FetchedReports>,
     waiting: VecDeque<(ReportRange, Outbound)>,
@@ -151,7 +164,10 @@ impl ReportThread {
         logger: usize,
         batch: &[(ReportRange, Outbound)],
     ) -> Result<Option<Vec<u8>>, ClientError> {
-        let Some(logger) = self.loggers.get(logger) else { return Ok(None) };
+        let is_allowed = |id| self.allowed.lock().unwrap_or_else(PoisonError::into_inner).contains(id);
+        let Some((_, logger)) = self.loggers.get(logger).filter(|(id, _)| is_allowed(id)) else {
+            return Ok(None);
+        };
         let upto = batch.iter().map(|(_, upto)| *upto).max().unwrap_or_default();
         let wanted: Vec<ReportRange> = batch.iter().map(|(reports, _)| *reports).collect();
         HistoryClient::connect(*logger, CONNECT_TIMEOUT)?.fetch_reports(upto, &wanted)

@@ -12,7 +12,7 @@ use archive::{
 use cluster::Role;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
-use wire::{Nanos, Outbound, Position, Seq};
+use wire::{Nanos, NodeId, Outbound, Position, Seq};
 
 /// Frames in one part of a fetch.
 const BATCH: usize = 256;
@@ -287,6 +287,7 @@ impl<W: Workload> Simulation<W> {
 
 #[derive(Debug, Default)]
 struct PendingRecalls {
+    allowed: Vec<NodeId>,
     /// Each with the last number that its events can have.
     wanted: Vec<(ReportRange, Outbound)>,
     found: VecDeque<FetchedReports>,
@@ -306,6 +307,10 @@ impl RecallWork {
 }
 
 impl ReportSource for RecallWork {
+    fn allow_only(&mut self, loggers: Vec<NodeId>) {
+        self.with(|pending| pending.allowed = loggers);
+    }
+
     fn request(&mut self, wanted: ReportRange, upto: Outbound) {
         self.with(|pending| pending.wanted.push((wanted, upto)));
     }
@@ -341,8 +346,14 @@ impl<W: Workload> Simulation<W> {
             pending.scheduled = false;
             std::mem::take(&mut pending.wanted)
         });
-        let loggers: Vec<usize> =
-            self.loggers().into_iter().filter(|logger| self.is_served_by(*logger, at)).collect();
+        let is_allowed = |logger: usize| {
+            recall.with(|pending| pending.allowed.contains(&self.configuration.nodes[logger].id))
+        };
+        let loggers: Vec<usize> = self
+            .loggers()
+            .into_iter()
+            .filter(|logger| self.is_served_by(*logger, at) && is_allowed(*logger))
+            .collect();
         for (reports, upto) in wanted {
             let is_verified = |logger: &&usize| matches!(&self.hosts[**logger].process, Some(Process::Logger(node)) if node.event_epoch().is_some());
             let journals =

@@ -10,10 +10,14 @@ use wire::*;
 
 /// Events for sessions 1 to 3 in turn.
 fn event(number: u64) -> Vec<u8> {
+    event_at(number, Nanos(7))
+}
+
+fn event_at(number: u64, timestamp: Nanos) -> Vec<u8> {
     let address = EventMetadata {
         outbound: Outbound(number),
         cause: Position::GENESIS,
-        timestamp: Nanos(7),
+        timestamp,
         session: SessionId((number - 1) as u32 % 3 + 1),
         report: ReportSeq((number - 1) as u32 / 3 + 1),
     };
@@ -56,7 +60,13 @@ fn each_session_gets_its_own_events_once_the_journal_holds_all() {
     (1..=30).for_each(|number| journal.append(&event(number)).unwrap());
     // The first logger is not reachable.
     let gone = Peer { address: "127.0.0.1:9".parse().unwrap(), key: None };
-    let mut recalling = ReportFetcher::start(vec![gone, logger.peer]).unwrap();
+    // The second one has other events under the same numbers.
+    let abandoned = Logger::start(&frames(1));
+    let mut lost = self::journal(&abandoned);
+    (1..=40).for_each(|number| lost.append(&event_at(number, Nanos(8))).unwrap());
+    let loggers = vec![(NodeId(1), gone), (NodeId(2), abandoned.peer), (NodeId(3), logger.peer)];
+    let mut recalling = ReportFetcher::start(loggers).unwrap();
+    recalling.allow_only(vec![NodeId(1), NodeId(3)]);
     recalling.request(wanted(1, 2, 4), Outbound(30));
     recalling.request(wanted(3, 0, 1), Outbound(30));
     recalling.request(wanted(1, 0, 1), Outbound(30));

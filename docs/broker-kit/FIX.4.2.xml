@@ -452,16 +452,16 @@
   <field number='95' name='RawDataLength' type='INT'/>
   <field number='96' name='RawData' type='DATA'/>
   <field number='97' name='PossResend' type='BOOLEAN'/>
-  <field number='98' name='EncryptMethod' type='CHAR'>
+  <field number='98' name='EncryptMethod' type='INT'>
    <value enum='0' description='NONE'/>
   </field>
   <field number='99' name='StopPx' type='FLOAT'/>
-  <field number='102' name='CxlRejReason' type='CHAR'>
+  <field number='102' name='CxlRejReason' type='INT'>
    <value enum='0' description='TOO_LATE_TO_CANCEL'/>
    <value enum='1' description='UNKNOWN_ORDER'/>
    <value enum='2' description='BROKER_OPTION'/>
   </field>
-  <field number='103' name='OrdRejReason' type='CHAR'>
+  <field number='103' name='OrdRejReason' type='INT'>
    <value enum='0' description='BROKER_OPTION'/>
    <value enum='1' description='UNKNOWN_SYMBOL'/>
    <value enum='2' description='EXCHANGE_CLOSED'/>
@@ -516,29 +516,29 @@
   <field number='294' name='DefOfferSize' type='FLOAT'/>
   <field number='295' name='NoQuoteEntries' type='INT'/>
   <field number='296' name='NoQuoteSets' type='INT'/>
-  <field number='297' name='QuoteStatus' type='CHAR'>
+  <field number='297' name='QuoteStatus' type='INT'>
    <value enum='0' description='ACCEPTED'/>
    <value enum='1' description='CANCELED_FOR_SYMBOL'/>
    <value enum='4' description='CANCELED_ALL'/>
    <value enum='5' description='REJECTED'/>
   </field>
-  <field number='298' name='QuoteCancelType' type='CHAR'>
+  <field number='298' name='QuoteCancelType' type='INT'>
    <value enum='1' description='CANCEL_FOR_SYMBOL'/>
    <value enum='4' description='CANCEL_ALL_QUOTES'/>
   </field>
   <field number='299' name='QuoteEntryID' type='STRING'/>
-  <field number='300' name='QuoteRejectReason' type='CHAR'/>
-  <field number='301' name='QuoteResponseLevel' type='CHAR'/>
+  <field number='300' name='QuoteRejectReason' type='INT'/>
+  <field number='301' name='QuoteResponseLevel' type='INT'/>
   <field number='302' name='QuoteSetID' type='STRING'/>
   <field number='304' name='TotNoQuoteEntries' type='INT'/>
   <field number='311' name='UnderlyingSymbol' type='STRING'/>
   <field number='320' name='SecurityReqID' type='STRING'/>
-  <field number='321' name='SecurityRequestType' type='CHAR'>
+  <field number='321' name='SecurityRequestType' type='INT'>
    <value enum='0' description='REQUEST_SECURITY_IDENTITY_AND_SPECIFICATIONS'/>
    <value enum='3' description='REQUEST_LIST_SECURITIES'/>
   </field>
   <field number='322' name='SecurityResponseID' type='STRING'/>
-  <field number='323' name='SecurityResponseType' type='CHAR'>
+  <field number='323' name='SecurityResponseType' type='INT'>
    <value enum='1' description='ACCEPT_SECURITY_PROPOSAL_AS_IS'/>
    <value enum='4' description='LIST_OF_SECURITIES_RETURNED_PER_REQUEST'/>
    <value enum='5' description='REJECT_SECURITY_PROPOSAL'/>
@@ -547,7 +547,7 @@
   <field number='325' name='UnsolicitedIndicator' type='BOOLEAN'/>
   <field number='335' name='TradSesReqID' type='STRING'/>
   <field number='336' name='TradingSessionID' type='STRING'/>
-  <field number='340' name='TradSesStatus' type='CHAR'>
+  <field number='340' name='TradSesStatus' type='INT'>
    <value enum='1' description='HALTED'/>
    <value enum='2' description='OPEN'/>
    <value enum='3' description='CLOSED'/>
@@ -555,17 +555,17 @@
    <value enum='5' description='PRE_CLOSE'/>
   </field>
   <field number='367' name='QuoteSetValidUntilTime' type='UTCTIMESTAMP'/>
-  <field number='368' name='QuoteEntryRejectReason' type='CHAR'/>
+  <field number='368' name='QuoteEntryRejectReason' type='INT'/>
   <field number='371' name='RefTagID' type='INT'/>
   <field number='372' name='RefMsgType' type='STRING'/>
   <field number='373' name='SessionRejectReason' type='INT'/>
   <field number='377' name='SolicitedFlag' type='BOOLEAN'/>
-  <field number='378' name='ExecRestatementReason' type='CHAR'>
+  <field number='378' name='ExecRestatementReason' type='INT'>
    <value enum='4' description='BROKER_OPTION'/>
    <value enum='5' description='PARTIAL_DECLINE_OF_ORDERQTY'/>
   </field>
   <field number='379' name='BusinessRejectRefID' type='STRING'/>
-  <field number='380' name='BusinessRejectReason' type='CHAR'>
+  <field number='380' name='BusinessRejectReason' type='INT'>
    <value enum='0' description='OTHER'/>
    <value enum='1' description='UNKNOWN_ID'/>
    <value enum='2' description='UNKNOWN_SECURITY'/>
@@ -586,7 +586,7 @@
   <field number='1205' name='NoTickRules' type='INT'/>
   <field number='1206' name='StartTickPriceRange' type='FLOAT'/>
   <field number='1208' name='TickIncrement' type='FLOAT'/>
-  <field number='2964' name='SelfMatchPreventionInstruction' type='CHAR'>
+  <field number='2964' name='SelfMatchPreventionInstruction' type='INT'>
    <value enum='0' description='NONE'/>
    <value enum='1' description='CANCEL_AGGRESSIVE'/>
    <value enum='2' description='CANCEL_PASSIVE'/>

@@ -521,7 +521,7 @@
   <field number='95' name='RawDataLength' type='INT'/>
   <field number='96' name='RawData' type='DATA'/>
   <field number='97' name='PossResend' type='BOOLEAN'/>
-  <field number='98' name='EncryptMethod' type='CHAR'>
+  <field number='98' name='EncryptMethod' type='INT'>
    <value enum='0' description='NONE'/>
   </field>
   <field number='99' name='StopPx' type='FLOAT'/>
@@ -599,23 +599,23 @@
    <value enum='4' description='CANCELED_ALL'/>
    <value enum='5' description='REJECTED'/>
   </field>
-  <field number='298' name='QuoteCancelType' type='CHAR'>
+  <field number='298' name='QuoteCancelType' type='INT'>
    <value enum='1' description='CANCEL_FOR_SYMBOL'/>
    <value enum='4' description='CANCEL_ALL_QUOTES'/>
   </field>
   <field number='299' name='QuoteEntryID' type='STRING'/>
   <field number='300' name='QuoteRejectReason' type='INT'/>
-  <field number='301' name='QuoteResponseLevel' type='CHAR'/>
+  <field number='301' name='QuoteResponseLevel' type='INT'/>
   <field number='302' name='QuoteSetID' type='STRING'/>
   <field number='304' name='TotNoQuoteEntries' type='INT'/>
   <field number='311' name='UnderlyingSymbol' type='STRING'/>
   <field number='320' name='SecurityReqID' type='STRING'/>
-  <field number='321' name='SecurityRequestType' type='CHAR'>
+  <field number='321' name='SecurityRequestType' type='INT'>
    <value enum='0' description='REQUEST_SECURITY_IDENTITY_AND_SPECIFICATIONS'/>
    <value enum='3' description='REQUEST_LIST_SECURITIES'/>
   </field>
   <field number='322' name='SecurityResponseID' type='STRING'/>
-  <field number='323' name='SecurityResponseType' type='CHAR'>
+  <field number='323' name='SecurityResponseType' type='INT'>
    <value enum='1' description='ACCEPT_SECURITY_PROPOSAL_AS_IS'/>
    <value enum='5' description='REJECT_SECURITY_PROPOSAL'/>
    <value enum='6' description='CAN_NOT_MATCH_SELECTION_CRITERIA'/>
@@ -623,7 +623,7 @@
   <field number='325' name='UnsolicitedIndicator' type='BOOLEAN'/>
   <field number='335' name='TradSesReqID' type='STRING'/>
   <field number='336' name='TradingSessionID' type='STRING'/>
-  <field number='340' name='TradSesStatus' type='CHAR'>
+  <field number='340' name='TradSesStatus' type='INT'>
    <value enum='1' description='HALTED'/>
    <value enum='2' description='OPEN'/>
    <value enum='3' description='CLOSED'/>
@@ -642,7 +642,7 @@
    <value enum='8' description='MARKET_OPTION'/>
   </field>
   <field number='379' name='BusinessRejectRefID' type='STRING'/>
-  <field number='380' name='BusinessRejectReason' type='CHAR'>
+  <field number='380' name='BusinessRejectReason' type='INT'>
    <value enum='0' description='OTHER'/>
    <value enum='1' description='UNKNOWN_ID'/>
    <value enum='2' description='UNKNOWN_SECURITY'/>
@@ -685,24 +685,24 @@
    <value enum='99' description='OTHER'/>
   </field>
   <field number='533' name='TotalAffectedOrders' type='INT'/>
-  <field number='537' name='QuoteType' type='CHAR'/>
+  <field number='537' name='QuoteType' type='INT'/>
   <field number='553' name='Username' type='STRING'/>
   <field number='554' name='Password' type='STRING'/>
-  <field number='559' name='SecurityListRequestType' type='CHAR'>
+  <field number='559' name='SecurityListRequestType' type='INT'>
    <value enum='0' description='SYMBOL'/>
    <value enum='4' description='ALL_SECURITIES'/>
   </field>
-  <field number='560' name='SecurityRequestResult' type='CHAR'>
+  <field number='560' name='SecurityRequestResult' type='INT'>
    <value enum='0' description='VALID_REQUEST'/>
    <value enum='1' description='INVALID_OR_UNSUPPORTED_REQUEST'/>
    <value enum='2' description='NO_INSTRUMENTS_FOUND'/>
   </field>
   <field number='561' name='RoundLot' type='FLOAT'/>
-  <field number='581' name='AccountType' type='CHAR'/>
-  <field number='582' name='CustOrderCapacity' type='CHAR'/>
+  <field number='581' name='AccountType' type='INT'/>
+  <field number='582' name='CustOrderCapacity' type='INT'/>
   <field number='583' name='ClOrdLinkID' type='STRING'/>
   <field number='584' name='MassStatusReqID' type='STRING'/>
-  <field number='585' name='MassStatusReqType' type='CHAR'>
+  <field number='585' name='MassStatusReqType' type='INT'>
    <value enum='1' description='STATUS_FOR_ORDERS_FOR_A_SECURITY'/>
    <value enum='7' description='STATUS_FOR_ALL_ORDERS'/>
   </field>
@@ -711,7 +711,7 @@
   <field number='797' name='CopyMsgIndicator' type='BOOLEAN'/>
   <field number='802' name='NoPartySubIDs' type='INT'/>
   <field number='803' name='PartySubIDType' type='INT'/>
-  <field number='851' name='LastLiquidityInd' type='CHAR'>
+  <field number='851' name='LastLiquidityInd' type='INT'>
    <value enum='1' description='ADDED_LIQUIDITY'/>
    <value enum='2' description='REMOVED_LIQUIDITY'/>
   </field>
@@ -723,7 +723,7 @@
   <field number='1205' name='NoTickRules' type='INT'/>
   <field number='1206' name='StartTickPriceRange' type='FLOAT'/>
   <field number='1208' name='TickIncrement' type='FLOAT'/>
-  <field number='2964' name='SelfMatchPreventionInstruction' type='CHAR'>
+  <field number='2964' name='SelfMatchPreventionInstruction' type='INT'>
    <value enum='0' description='NONE'/>
    <value enum='1' description='CANCEL_AGGRESSIVE'/>
    <value enum='2' description='CANCEL_PASSIVE'/>

@@ -32,7 +32,7 @@ pub const fn reject_text(reason: RejectReason) -> &'static str {
         RejectReason::OutsideCollar => "Price(44) is too far from the reference price",
         RejectReason::WouldTake => "post only: it would match on entry",
         RejectReason::StopPriceRefused => {
-            "StopPx(99) must be above zero, a multiple of the tick size and within the limit"
+            "StopPx(99) must be above zero, a multiple of the tick size, within the limit, and not reached by the last trade"
         }
         RejectReason::DisplayRefused => {
             "MaxFloor(111) must be a multiple of the lot size and not above OrderQty(38)"

@@ -134,6 +134,7 @@ impl<O: Outbox> Session<O> {
                 resending: None,
                 resend_begin: 0,
                 logon_seq: 0,
+                unanswered_logon: None,
                 resend_request_seqs: Default::default(),
                 explains_rejections: false,
                 foreign_begin_string: None,
@@ -389,7 +390,7 @@ impl<O: Outbox> Session<O> {
     }
 
     /// Sends a Logout. [`Output::Disconnect`] follows once it is answered. Nothing happens unless the session
-    /// is logged on.
+    /// is logged on. During a resend, the connection is closed without a Logout.
     pub fn logout(&mut self, now: Nanos, text: fmt::Arguments<'_>) {
         self.set_now(now);
         if self.core.state == State::Active {
@@ -480,6 +481,13 @@ impl<O: Outbox> Session<O> {
     /// Whether the session is logged on, so that application messages are sent at once.
     pub fn is_logged_on(&self) -> bool {
         self.core.state == State::Active
+    }
+
+    /// How long a peer that is logged on may stay silent before it is disconnected. `None` without heartbeats.
+    pub fn silence_timeout(&self) -> Option<Nanos> {
+        // One timeout passes before the TestRequest, and one after it.
+        let timeout = Nanos(self.core.heartbeat_timeout().0.saturating_mul(2));
+        (self.is_logged_on() && timeout != Nanos(0)).then_some(timeout)
     }
 
     /// Whether the session has a connection, as far as it knows.

@@ -157,7 +157,7 @@ fn an_invalid_number_of_an_order_is_refused_by_the_fields_name() {
         ("40=3|99=99999999999999999999", "150=8|103=99|58=StopPx(99) is too large"),
         (
             "40=3|99=1.01",
-            "150=8|103=99|58=StopPx(99) must be above zero, a multiple of the tick size and within the limit",
+            "150=8|103=99|58=StopPx(99) must be above zero, a multiple of the tick size, within the limit, and not reached by the last trade",
         ),
         ("40=3|99=one", "35=3|371=99|373=6"),
         ("40=2|44=1|111=1.5", "150=8|103=13|58=MaxFloor(111) must be a whole number"),

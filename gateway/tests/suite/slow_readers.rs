@@ -64,17 +64,12 @@ fn a_resend_waits_for_its_reader_and_others_do_not() {
 }
 
 #[test]
-fn a_client_that_reads_too_slowly_is_logged_out_and_gets_everything_when_it_comes_back() {
+fn a_client_that_reads_a_resend_too_slowly_is_disconnected_and_gets_everything_when_it_comes_back() {
     let mut harness = with_missed_fills();
     harness.exceed_send_buffer(0);
     harness.settle();
-    let last = harness.take_messages(0).pop().unwrap();
-    assert!(
-        last.has(
-            "35=5|58=too many messages are unread: read faster, log on again, and ask for what is missing"
-        ),
-        "{last}"
-    );
+    let is_logged_out = harness.received(0).iter().any(|message| message.has("35=5"));
+    assert!(!is_logged_out, "QuickFIX would count a Logout in place of the next report of the resend");
     assert!(!harness.is_connected(0));
     assert_eq!(harness.gateway(0).logged_on(), 1);
     sell(&mut harness, MISSED..MISSED + 10);
@@ -115,4 +110,34 @@ fn events_during_an_unread_resend_are_kept_in_any_number() {
     harness.block_sending(0, false);
     harness.settle();
     assert_eq!(fills(&harness, 0), MISSED + meanwhile);
+}
+
+#[test]
+fn live_reports_wait_in_the_log_while_the_socket_is_full() {
+    let mut harness = Harness::new();
+    harness.log_on([0, 1]);
+    harness.order(0, "b", 1, 10_000, "1.00");
+    harness.settle();
+    harness.block_sending(0, true);
+    sell(&mut harness, 0..MISSED);
+    assert_eq!(fills(&harness, 0), 0);
+    harness.block_sending(0, false);
+    harness.settle();
+    assert_eq!(fills(&harness, 0), MISSED);
+    assert!(harness.received(0).iter().all(|message| !message.has("43=Y") && !message.has("97=Y")));
+}
+
+#[test]
+fn a_client_that_sends_heartbeats_but_reads_nothing_is_logged_out() {
+    let mut harness = Harness::new();
+    harness.log_on([0, 1]);
+    // Each repetition tells the gateway that the client has read a little.
+    for _ in 0..4 {
+        harness.block_sending(0, true);
+        harness.run_seconds(60);
+        assert!(harness.is_connected(0));
+    }
+    harness.run_seconds(20);
+    assert!(!harness.is_connected(0));
+    harness.take_messages(0).pop().filter(|last| last.has("35=5|58=too many messages are unread: read faster, log on again, and ask for what is missing")).unwrap();
 }

@@ -38,6 +38,9 @@ const READS_PER_TURN: usize = 2;
 const MAX_READS_PER_TURN: usize = READS_PER_CYCLE;
 /// How long a closing connection waits for the client to read the remaining output.
 const CLOSE_TIMEOUT: Nanos = Nanos(5_000_000_000);
+/// How many bytes a socket accepts beyond those that the client's window allows it to send. The kernel's own
+/// limit of several megabytes would let a slow reader's messages age for minutes.
+const KERNEL_UNSENT_BYTES: u32 = 128 << 10;
 /// The maximum number of poll events handled per cycle.
 const EVENTS_PER_CYCLE: usize = 1_024;
 /// The maximum number of connections accepted per listener and cycle.
@@ -400,6 +403,8 @@ impl ClientConnections {
             return Ok(());
         }
         stream.set_nodelay(true)?;
+        // Some sandboxes lack this option. Their clients only get older messages.
+        let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(KERNEL_UNSENT_BYTES);
         let mut stream = match &self.listeners[listener].tls {
             None => Channel::Plain(stream),
             Some(papers) => Channel::tls(stream, papers.current()).map_err(io::Error::other)?,
@@ -550,7 +555,7 @@ impl ClientConnections {
     /// Writes as much buffered output as the socket accepts.
     fn flush(&mut self, connection: ConnectionId) {
         let Some(entry) = self.connections.get_mut(&connection) else { return };
-        let was_blocked = !entry.unsent.is_empty();
+        let (was_blocked, before) = (!entry.unsent.is_empty(), entry.unsent.len());
         while !entry.unsent.is_empty() {
             let (front, _) = entry.unsent.as_slices();
             match entry.stream.write(front) {
@@ -558,7 +563,12 @@ impl ClientConnections {
                     entry.unsent.drain(..count);
                 }
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                    if entry.unsent.len() < before {
+                        self.send_changes.push((connection, SendChange::Blocked));
+                    }
+                    return;
+                }
                 Err(_) => return self.drop_lost(connection),
             }
         }
@@ -650,6 +660,11 @@ mod tests {
             assert!(reader.join().unwrap().is_ok(), "everything arrives in the end");
             let expected: &[_] =
                 if is_exceeded { &["blocked", "exceeded", "unblocked"] } else { &["blocked", "unblocked"] };
+            // How often the reader's progress is reported depends on the threads' timing.
+            events.retain({
+                let mut is_first = true;
+                move |event| *event != "blocked" || std::mem::take(&mut is_first)
+            });
             assert_eq!(events, expected);
         }
     }

@@ -135,6 +135,7 @@ pub enum ClientEvent<'a> {
     /// The client has sent these bytes.
     Received(&'a [u8]),
     /// The connection accepts no more bytes until the client reads (true), or accepts them again (false).
+    /// True is repeated whenever the client has read only a part of what waits.
     SendBlocked(bool),
     /// The output buffered for this client has exceeded its limit.
     SendBufferExceeded,

@@ -106,6 +106,9 @@ pub(super) struct Core<O> {
     pub(super) resend_begin: u64,
     /// MsgSeqNum(34) of our Logon on this connection; 0: none.
     pub(super) logon_seq: u64,
+    /// The count of received messages when we accepted a Logon that does not show whether the peer has missed
+    /// any. Its next message does.
+    pub(super) unanswered_logon: Option<u64>,
     /// MsgSeqNum(34) of our last ResendRequests on this connection; 0: none.
     pub(super) resend_request_seqs: [u64; TRACKED_RESEND_REQUESTS],
     /// Whether a peer whose first message is rejected gets a Logout with the reason, instead of a silent
@@ -461,7 +464,9 @@ impl<O: Outbox> Core<O> {
     /// detected at the next Logon.
     fn on_logout(&mut self, seq: u64) -> MessageOutcome {
         self.count_received(seq);
-        self.send_admin(msg_type::LOGOUT, |_| {});
+        if !self.owes_resend() {
+            self.send_admin(msg_type::LOGOUT, |_| {});
+        }
         self.close(DisconnectReason::PeerLogout);
         MessageOutcome::LoggedOut
     }

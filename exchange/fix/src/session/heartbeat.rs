@@ -15,7 +15,7 @@ fn after(at: Nanos, wait: Nanos) -> Nanos {
 
 impl<O: Outbox> Core<O> {
     /// How long the peer may stay silent: the heartbeat interval plus 20% for transmission time.
-    fn heartbeat_timeout(&self) -> Nanos {
+    pub(super) fn heartbeat_timeout(&self) -> Nanos {
         Nanos(self.heartbeat_interval.0.saturating_add(self.heartbeat_interval.0 / 5))
     }
 

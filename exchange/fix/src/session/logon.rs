@@ -219,6 +219,7 @@ impl<O: Outbox> Core<O> {
                 at: Nanos(self.now.0.saturating_sub(wait)),
             });
         }
+        self.unanswered_logon = (own > 1 && expected.is_none()).then_some(self.counters.received);
         self.become_active(pending.seq, reset);
         if let Some(from) = expected.filter(|expected| *expected < own) {
             self.answer_resend_request(ResendRange { from, through: None });

@@ -7,6 +7,10 @@ use crate::message::Message;
 use crate::tags::{self, msg_type};
 use crate::{Fields, Header, Outbox, Sent};
 use std::fmt;
+use wire::Nanos;
+
+/// How long after our Logon a peer that has missed messages is expected to ask for them.
+const RESEND_REQUEST_WAIT: Nanos = Nanos::SECOND;
 
 /// Maps each routing tag of an inbound message to the tag that carries its value in the response (FIX 4.4
 /// volume 1, "Third party message routing").
@@ -85,9 +89,21 @@ impl<O: Outbox> Core<O> {
         self.write_message(kind.as_bytes(), false, true, body);
     }
 
-    /// Sends a Logout and starts waiting for the peer's reply. Callers omit `text` if they have just sent a
-    /// Reject that gives the reason.
+    /// Whether the peer has asked for messages that are not written yet. QuickFIX counts a Logout or a Reject
+    /// as its next expected message, whatever its MsgSeqNum, and would never ask again for the message that
+    /// really has that number. So neither may overtake a resend.
+    pub(super) fn owes_resend(&self) -> bool {
+        self.resending.is_some() || self.recall_range.is_some()
+    }
+
+    /// Sends a Logout and starts waiting for the peer's reply, or just closes the connection if a resend is
+    /// owed or may be about to be requested. Callers omit `text` if they have just sent a Reject that gives the reason.
     pub(super) fn logout(&mut self, why: DisconnectReason, text: Option<fmt::Arguments<'_>>) {
+        let may_yet_ask = self.unanswered_logon == Some(self.counters.received)
+            && self.now.since(self.last_received_at) < RESEND_REQUEST_WAIT;
+        if self.owes_resend() || may_yet_ask {
+            return self.close(why);
+        }
         self.send_admin(msg_type::LOGOUT, |fields| {
             if let Some(text) = text {
                 fields.text(tags::TEXT, text);
@@ -117,7 +133,8 @@ impl<O: Outbox> Core<O> {
     ) {
         self.counters.rejects += 1;
         let last_reason = self.config.dictionary().last_reject_reason;
-        self.write_message(msg_type::REJECT.as_bytes(), true, true, |fields| {
+        let waits = self.owes_resend();
+        let seq = self.write_message(msg_type::REJECT.as_bytes(), true, !waits, |fields| {
             write_return_route(message, fields);
             fields.u64(tags::REF_SEQ_NUM, message.seq().unwrap_or(0));
             fields.text(tags::TEXT, text);
@@ -129,6 +146,10 @@ impl<O: Outbox> Core<O> {
                 fields.u64(tags::SESSION_REJECT_REASON, reason.code());
             }
         });
+        // Extend the resend that is owed, so that the Reject follows it.
+        for range in [&mut self.resending, &mut self.recall_range].into_iter().flatten() {
+            range.through = range.through.map(|_| seq);
+        }
     }
 
     /// Sends a BusinessMessageReject(j) of `message`. It is an application message, so it is kept for

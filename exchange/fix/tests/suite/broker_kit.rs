@@ -149,6 +149,12 @@ fn message(out: &mut String, version: Version, rule: &MessageRule, all: bool) {
     *out += "  </message>\n";
 }
 
+/// The fields whose values here have one digit, but which FIX defines as integers. Some engines encode a
+/// field by its type.
+const INTEGER_CHOICES: &[u32] = &[
+    98, 102, 103, 297, 298, 300, 301, 321, 323, 340, 368, 378, 380, 537, 559, 560, 581, 582, 585, 851, 2964,
+];
+
 /// The type of a field in QuickFIX, and the values that it may have here.
 fn type_and_values(version: Version, tag: u32) -> (&'static str, Vec<(&'static str, &'static str)>) {
     let format = version.dictionary().format(tag).unwrap_or_else(|| panic!("{version:?} has no field {tag}"));
@@ -165,7 +171,10 @@ fn type_and_values(version: Version, tag: u32) -> (&'static str, Vec<(&'static s
         Format::Decimal => ("FLOAT", Vec::new()),
         Format::Timestamp => ("UTCTIMESTAMP", Vec::new()),
         Format::Date => ("LOCALMKTDATE", Vec::new()),
-        Format::OneOf(choice) => ("CHAR", known(&|value| value.len() == 1 && choice.contains(value))),
+        Format::OneOf(choice) => (
+            if INTEGER_CHOICES.contains(&tag) { "INT" } else { "CHAR" },
+            known(&|value| value.len() == 1 && choice.contains(value)),
+        ),
         Format::SomeOf(choice) => ("MULTIPLEVALUESTRING", known(&|value| choice.contains(value))),
         Format::WordOf(words) => {
             let number = words.bytes().all(|b| b.is_ascii_digit() || b == b' ');

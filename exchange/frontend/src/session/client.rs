@@ -195,10 +195,22 @@ impl ClientSession {
         self.fix.recall = None;
     }
 
-    /// Returns the next range of missed events to fetch, unless the FIX resend backlog is too large to take
-    /// more reports.
+    /// Whether new reports stay in the log for now, because a FIX client has yet to read earlier messages. A
+    /// FIX message is stamped when it is written, and engines discard one that has waited too long.
+    fn holds_reports_back(&self) -> bool {
+        self.fix.has_backlog() || self.core.is_send_blocked() && !self.is_binary()
+    }
+
+    /// When a FIX client that reads nothing more is logged out. Its reports are held back, so it would never
+    /// exceed the limit on unsent bytes.
+    pub(super) fn stall_deadline(&self) -> Option<Nanos> {
+        let since = self.core.connection.as_ref()?.blocked_since?;
+        Some(since.saturating_add(self.fix.session.silence_timeout()?))
+    }
+
+    /// Returns the next range of missed events to fetch, unless reports are held back.
     pub(super) fn fetch_missing(&mut self) -> Option<ReportRange> {
-        if self.fix.has_backlog() { None } else { self.core.delivery.fetch_missing() }
+        if self.holds_reports_back() { None } else { self.core.delivery.fetch_missing() }
     }
 
     /// Reports an event to the client. If earlier events are missing, returns the range to fetch first.
@@ -208,7 +220,7 @@ impl ClientSession {
         event: &Event<'_>,
         context: ReportContext<'_>,
     ) -> Result<Option<ReportRange>, FrameError> {
-        if self.fix.has_backlog() {
+        if self.holds_reports_back() {
             self.core.delivery.defer(event.header().report);
             return Ok(None);
         }

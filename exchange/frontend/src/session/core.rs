@@ -43,8 +43,8 @@ pub(crate) struct ClientConnection {
     pub(crate) address: IpAddr,
     /// When bytes were last received.
     pub(crate) received_at: Nanos,
-    /// Whether sending is blocked until the client reads more.
-    pub(crate) is_send_blocked: bool,
+    /// While sending is blocked until the client reads more: when it last made progress.
+    pub(crate) blocked_since: Option<Nanos>,
     /// When the schedule ends the session.
     pub(crate) closes_at: Option<Nanos>,
     pub(crate) pending_logout: Option<PendingLogout>,
@@ -52,7 +52,7 @@ pub(crate) struct ClientConnection {
 
 impl ClientConnection {
     pub(crate) fn new(now: Nanos, id: ConnectionId, address: IpAddr) -> Self {
-        Self { id, address, received_at: now, is_send_blocked: false, closes_at: None, pending_logout: None }
+        Self { id, address, received_at: now, blocked_since: None, closes_at: None, pending_logout: None }
     }
 }
 
@@ -229,7 +229,7 @@ impl SessionCore {
     }
 
     pub(crate) fn is_send_blocked(&self) -> bool {
-        self.connection.as_ref().is_some_and(|connection| connection.is_send_blocked)
+        self.connection.as_ref().is_some_and(|connection| connection.blocked_since.is_some())
     }
 
     /// If a logout is pending, the time at which it is carried out even if requests are still unanswered.

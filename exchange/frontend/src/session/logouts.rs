@@ -183,6 +183,16 @@ impl ClientSessions {
         self.close_now(now, index, out);
     }
 
+    /// Logs out a client that has stopped reading, so that cancel on disconnect protects it.
+    pub(super) fn end_stalled(&mut self, now: Nanos, index: usize, out: Out<'_>) {
+        let client = &self.clients[index];
+        if let Some((deadline, connection)) = client.stall_deadline().zip(client.core.connection_id())
+            && deadline <= now
+        {
+            self.handle_slow_reader(now, connection, out);
+        }
+    }
+
     /// Disconnects a client that has been sent too many messages since the last committed delivery watermark.
     /// If it were sent more, a gateway that takes over could reuse sequence numbers.
     pub(super) fn close_unmarked(&mut self, now: Nanos, index: usize, out: Out<'_>) {

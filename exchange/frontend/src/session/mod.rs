@@ -255,8 +255,11 @@ impl ClientSessions {
             ClientEvent::SendBlocked(is_blocked) => {
                 if let Some(&index) = self.clients.by_connection.get(&connection) {
                     let connection = &mut self.clients[index].core.connection;
-                    connection.iter_mut().for_each(|connection| connection.is_send_blocked = is_blocked);
-                    self.queue_resend(index);
+                    connection
+                        .iter_mut()
+                        .for_each(|connection| connection.blocked_since = is_blocked.then_some(now));
+                    // This fetches the reports that were held back, continues a resend, and sets the timer.
+                    self.work.enqueue(index);
                 }
             }
             ClientEvent::SendBufferExceeded => self.handle_slow_reader(now, connection, out),
@@ -278,6 +281,7 @@ impl ClientSessions {
             work += 1;
             self.give_up_logon(now, index);
             self.end_hours(now, index);
+            self.end_stalled(now, index, out);
             self.clients[index].handle_timeout(now);
             self.process_outputs(now, index, out);
         }
@@ -347,6 +351,7 @@ impl ClientSessions {
         let times = [
             client.next_deadline(),
             client.record_deadline(),
+            client.stall_deadline(),
             logon,
             closes.filter(|_| client.is_logged_on()),
         ];

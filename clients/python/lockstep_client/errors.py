@@ -46,4 +46,4 @@ class OutcomeUnknown(LockstepError):
 
 
 class StreamGap(LockstepError):
-    """The web node cannot continue a channel at the given position."""
+    """The web node cannot continue a channel at the given position, or a restore has lost that position."""

@@ -145,6 +145,9 @@ class Subscription:
         if not (name := RECORDS.get(message["channel"])):
             return
         last = self._last_id
+        # In market data, `history` changes only with a restore, after which the ids of trades are used again.
+        if name == "trades" and last is not None and message.get("history") not in (None, self.history):
+            raise StreamGap("the exchange was restored, and may have lost trades that you have received: subscribe again")
         if "after" not in message and last is not None:
             message[name] = self._fetch(name, last, max((int(record["id"]) for record in message[name]), default=last))
         elif "after" not in message and self.seq is not None:

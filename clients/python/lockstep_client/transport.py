@@ -80,18 +80,16 @@ class Transport:
         if takes_key and not id and name not in WITHOUT_KEY:
             id = key = str(uuid.uuid4())
         attempts = Attempts(is_write, is_ledger, name not in NOT_REPEATABLE, is_resumed=is_resumed)
-        while True:
-            result, problem = retry.send(method, with_query(path, query or {}), body, key)
-            if not problem:
-                return result
-            if attempts.is_over(problem) or not retry.wait(problem):
-                raise attempts.error(problem, id, retry.day)
+        return retry.send_until_answered(attempts, method, with_query(path, query or {}), body, key, id)
 
     def _records(self, name: str, method: str, path: str, query: dict[str, Any], field: str) -> Iterator[Any]:
         """Yields the records of all pages, and fetches each page only when it is needed."""
         cursor = "before" if "before" in query and query.get("after") is None else "after"
+        bookmark = None
         while True:
-            page = self._call(name, method, path, query)
+            retry = Retry(self, bookmark=bookmark)
+            page = retry.send_until_answered(Attempts(False, path.startswith("/v1/wallet/"), True), method, with_query(path, query))
+            bookmark = retry.bookmark
             for record in page[field]:
                 yield record
             if not page.get("next"):
@@ -114,13 +112,15 @@ def with_query(path: str, query: dict[str, Any]) -> str:
 class Retry:
     """The attempts of one call, at one web node after the other."""
 
-    def __init__(self, transport: Transport, day: str | None = None) -> None:
+    def __init__(self, transport: Transport, day: str | None = None, bookmark: str | None = None) -> None:
         self.transport, self.node = transport, transport._node
         self.deadline = time.monotonic() + transport.patience
         self.failures = self.retry_after = 0
         #: Ids of orders expire with the trading day. Each attempt names this day, so that a late retry is not executed again.
         self.day = day
         self.reported_day: str | None = None
+        #: The log position of the previous page. With it, a web node rejects a cursor that a restore has made meaningless.
+        self.bookmark = bookmark
 
     def learn_day(self) -> None:
         """Fixes the day of the first attempt. It stays `None` for an older server, which reports no day."""
@@ -128,10 +128,20 @@ class Retry:
             _, problem = self.send("GET", "/v1/time", None, None)
             if problem and self.day_is_stale() and not self.wait(problem):
                 raise Unavailable(problem["detail"])
-        self.day = self.transport._day
+        self.day, self.bookmark = self.transport._day, None
 
     def day_is_stale(self) -> bool:
         return time.monotonic() >= self.transport._day_expiry
+
+    def send_until_answered(
+        self, attempts: Attempts, method: str, path: str, body: Any = None, key: str | None = None, id: str | None = None
+    ) -> Any:
+        while True:
+            result, problem = self.send(method, path, body, key)
+            if not problem:
+                return result
+            if attempts.is_over(problem) or not self.wait(problem):
+                raise attempts.error(problem, id, self.day)
 
     def send_batch(self, path: str, batch: BatchAttempts) -> Any:
         while batch.waiting:
@@ -154,6 +164,8 @@ class Retry:
         except NoResponse as error:
             return None, unknown(f"{address}: {error}")
         self.reported_day = response.headers.get("Trading-Day")
+        if not problem:
+            self.bookmark = response.headers.get("Lockstep-Bookmark")
         # An overloaded or starting node may omit the header without being an older server.
         if self.reported_day or not (problem and is_transient(problem)):
             transport._day, transport._day_expiry = self.reported_day, time.monotonic() + DAY_CACHE_SECONDS
@@ -161,7 +173,7 @@ class Retry:
 
     def headers(self, key: str | None) -> dict[str, str]:
         token = self.transport.token
-        optional = {"Authorization": token and f"Bearer {token}", "Idempotency-Key": key, "First-Attempt-Day": self.day}
+        optional = {"Authorization": token and f"Bearer {token}", "Idempotency-Key": key, "First-Attempt-Day": self.day, "Lockstep-Bookmark": self.bookmark}
         return {"Content-Type": "application/json"} | {name: value for name, value in optional.items() if value}
 
     def wait(self, problem: Any) -> bool:

@@ -48,6 +48,12 @@ class Adapter(unittest.TestCase):
         self.assertEqual([order["status"] for order in orders], [None, None, "rejected"])
         self.assertEqual([order["clientOrderId"] for order in orders], [item["place"]["clientOrderId"] for item in node.seen[0].items])
 
+    def test_a_type_may_be_in_capitals_and_a_reached_stop_is_immediately_fillable(self):
+        with scripted("422 stopPriceReached") as node:
+            order = {**BID, "type": "LIMIT", "side": "BUY", "params": {"triggerPrice": 1}}
+            self.assertRaises(ccxt.OrderImmediatelyFillable, adapter_at(node).create_order, **order)
+            self.assertRaises(ccxt.InvalidOrder, adapter_at(node).create_order, **{**BID, "type": "trailing"})
+
     def test_a_failed_batch_does_not_hide_the_batches_before_it(self):
         for answer, status in ("drop", None), ("429 tooManyRequests", "rejected"):
             with scripted(["504 outcomeUnknown"] * 20, answer) as node:

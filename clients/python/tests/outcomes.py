@@ -15,7 +15,7 @@ from unittest.mock import patch
 
 from flavours import Asynchronous, Synchronous
 from lockstep_client import Client, LockstepError, OutcomeUnknown, Rejected, StreamGap, Unavailable
-from servers import PATIENT, proxy_to, scripted
+from servers import PATIENT, Restored, proxy_to, scripted, serving
 
 CASES = json.loads(Path(sys.argv.pop(1)).read_text())
 ORDER, ENDED = {"symbol": "A", "side": "buy", "price": "1", "quantity": "1"}, "409 tradingDayEnded"
@@ -138,6 +138,11 @@ class Outcomes(Synchronous):
                 client.close()
                 client.get_time()
             accept.assert_called_once()
+
+    def test_paging_notices_a_restore(self):
+        with serving(Restored) as node, self.assertRaises(Rejected) as raised:
+            list(self.client(node.address).iter_executions())
+        self.assertEqual(raised.exception.code, "historyLost")
 
 
 class AsyncOutcomes(Asynchronous, Outcomes):

@@ -36,6 +36,8 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Content-Length", str(len(body)))
         if day:
             self.send_header("Trading-Day", day)
+        if bookmark := getattr(self, "bookmark", None):
+            self.send_header("Lockstep-Bookmark", bookmark)
         self.end_headers()
         self.wfile.write(body[: len(body) // 2] if fault == "cut" else body)
 
@@ -60,6 +62,17 @@ class Node(Handler):
             return self.respond(503, b"<html>", fault=answer)
         whole = {"status": 200, "results": list(map(result, answer))} if isinstance(answer, list) else result(answer)
         self.respond(whole["status"], json.dumps(whole.get("error", whole)).encode(), node.day)
+
+
+class Restored(Handler):
+    """A web node whose exchange is restored after the first page of executions."""
+
+    bookmark = "before-the-restore"
+
+    def serve(self, body):
+        if self.headers["Lockstep-Bookmark"] == self.bookmark:
+            return self.respond(409, json.dumps(result("409 historyLost")["error"]).encode())
+        self.respond(200, json.dumps({"executions": [], "next": None if "before=" in self.path else "1"}).encode())
 
 
 class Proxy(Handler):

@@ -149,8 +149,12 @@ export class Subscription<C extends Channel> implements AsyncIterable<Message<C>
   }
 
   /** Gives a later snapshot the records since the last message, and drops the trades that an update repeats. */
-  private async complete(message: Records & { after?: number }, name: keyof Records) {
+  private async complete(message: Records & { after?: number; history?: string | null }, name: keyof Records) {
     const [last, isSnapshot] = [this.lastId, message.after === undefined];
+    // In market data, `history` changes only with a restore, after which the ids of trades are used again.
+    if (name === 'trades' && last !== undefined && message.history && message.history !== this.history) {
+      throw new StreamGap('the exchange was restored, and may have lost trades that you have received: subscribe again');
+    }
     if (isSnapshot && last !== undefined) {
       message[name] = await this.fetch(name, last, highest(message[name], last));
     } else if (isSnapshot && this.seq !== undefined) {

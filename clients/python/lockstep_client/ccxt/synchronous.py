@@ -124,7 +124,7 @@ class lockstep(Exchange):
                 "unauthorized": AuthenticationError,
                 "notPermitted": PermissionDenied, "notVerified": PermissionDenied, "tradingStopped": PermissionDenied,
                 "insufficientFunds": InsufficientFunds, "insufficientShares": InsufficientFunds,
-                "unknownSymbol": BadSymbol, "wouldMatch": OrderImmediatelyFillable,
+                "unknownSymbol": BadSymbol, "wouldMatch": OrderImmediatelyFillable, "stopPriceReached": OrderImmediatelyFillable,
                 "unknownOrder": OrderNotFound, "orderFinished": OrderNotFound,
                 "tooManyRequests": RateLimitExceeded, "exchangeBusy": RateLimitExceeded,
                 "notCurrent": ExchangeNotAvailable, "exchangeUnreachable": ExchangeNotAvailable,
@@ -378,7 +378,9 @@ class lockstep(Exchange):
     # -- orders ------------------------------------------------------------------------------------------------
 
     def order_request(self, symbol, type, side, amount, price=None, params={}):
-        market = self.market(symbol)
+        market, type, side = self.market(symbol), str(type).lower(), str(side).lower()
+        if type not in ("limit", "market"):
+            raise InvalidOrder(f"{self.id} type must be limit or market; add triggerPrice for a stop order")
         request = {"symbol": market["id"], "side": side, "clientOrderId": params.get("clientOrderId") or self.uuid()}
         if params.get("cost") is not None:
             request["amount"] = self.cost_to_precision(symbol, params["cost"])

@@ -777,8 +777,12 @@ impl<T: Transport> SequencerNode<T> {
                 _ => Nanos(0),
             });
             self.ports.status_publisher.publish(now, report);
-            if self.leads() && self.committed_state.stream_state.cluster_rules().audits_operators() {
+            let rules = self.committed_state.stream_state.cluster_rules();
+            if self.leads() && rules.audits_operators() {
                 self.ports.control.send(Message::AcceptsAuditNotes);
+            }
+            if self.leads() && rules.audits_operator_changes() {
+                self.ports.control.send(Message::AcceptsOperatorNotes);
             }
             work += 1;
         }

@@ -128,6 +128,11 @@ impl<T: Transport, L: ControlLog> SupervisorNode<T, L> {
         self.verifier.set_operators(operators);
     }
 
+    /// Records a change of the configuration's operators in the audit trail.
+    pub fn handle_operator_change(&mut self, now: Nanos, change: &secrets::OperatorChange) {
+        self.notes.handle_operator_change(self.ports.control.cluster_time().add_to(now), change);
+    }
+
     /// See [`Supervisor::set_restored_at`].
     pub fn set_restored_at(&mut self, last: Option<Seq>) {
         self.core.set_restored_at(last);
@@ -300,6 +305,7 @@ impl<T: Transport, L: ControlLog> Duty for SupervisorNode<T, L> {
                         }
                     }
                     Message::AcceptsAuditNotes => notes.handle_invitation(),
+                    Message::AcceptsOperatorNotes => notes.accept_operator_notes(),
                     message => core.handle_message(now, from, &message),
                 }
             })

@@ -3,12 +3,14 @@
 //! The trail is built from the main log, but these instructions must work while that log is stopped. So each
 //! takes effect first, and is followed by an [`AuditNote`] command. Every supervisor that verified the
 //! instruction derives the same id for its note, so the note survives a change of leader and is logged once.
+//! Changes to the configuration's operators are noted in the same way.
 
 use cluster::{
-    AdminCommand, ControlRecord, Instruction, InstructionEffect, NodeOperation, OperatorRequest,
-    OperatorState, SignedInstruction,
+    AdminCommand, ControlRecord, Instruction, InstructionEffect, NodeOperation, OperatorPermission,
+    OperatorRequest, OperatorState, SignedInstruction,
 };
 use node::Configuration;
+use secrets::OperatorChange;
 use std::collections::{BTreeMap, VecDeque};
 use twox_hash::XxHash3_64;
 use wire::extra::AuditNote;
@@ -40,6 +42,11 @@ pub(crate) struct AuditNotes {
     /// occupying the queue of operator commands.
     is_invited: bool,
     is_due: bool,
+    /// Like `is_invited`, for the notes about changed operators, which need a later rules version.
+    accepts_operator_notes: bool,
+    unlogged_changes: VecDeque<Instruction>,
+    /// How often each change has been seen, by its hash. The count gives a repeated change a new id.
+    seen_changes: BTreeMap<u64, u64>,
 }
 
 impl AuditNotes {
@@ -69,11 +76,45 @@ impl AuditNotes {
         (self.is_invited, self.is_due) = (true, true);
     }
 
+    /// Handles [`cluster::Message::AcceptsOperatorNotes`].
+    pub(crate) fn accept_operator_notes(&mut self) {
+        self.accepts_operator_notes = true;
+    }
+
+    /// Queues a note for a change that this supervisor found in its configuration at the cluster time `time`.
+    /// Nobody signs a configuration, so the note cannot name who made the change.
+    pub(crate) fn handle_operator_change(&mut self, time: Nanos, change: &OperatorChange) {
+        let text =
+            |text: String| ReasonText::new(text.as_bytes()).expect("each text below has at most 32 bytes");
+        let (request, subject, why) = match change {
+            OperatorChange::Set(operator) => {
+                let may =
+                    (0..).zip(OperatorPermission::ALL).filter(|(_, known)| operator.may.contains(known));
+                let bits: u8 = may.map(|(bit, _)| 1 << bit).sum();
+                let key = format!("key {:.28}", secrets::key_digits(operator));
+                (ClusterRequest::SetOperator, text(format!("{} {bits}", operator.name)), text(key))
+            }
+            OperatorChange::Removed(name) => {
+                (ClusterRequest::RemoveOperator, text(name.to_string()), text("no longer listed".to_owned()))
+            }
+        };
+        let hash = XxHash3_64::oneshot(&[subject.as_bytes(), why.as_bytes()].concat());
+        let count = self.seen_changes.entry(hash).or_default();
+        *count += 1;
+        let by = OperatorName::new(b"configuration").expect("it has fewer than 16 bytes");
+        let note = AuditNote { request, subject, accepted: time, act: OperatorAction { by, why } };
+        let request = OperatorRequest::Command(AdminCommand::of_extra(&note));
+        // A note is not verified, so it needs no cluster id.
+        let note = Instruction { cluster: 0, id: hash.wrapping_add(*count), until: time, by, why, request };
+        push(&mut self.unlogged_changes, note);
+    }
+
     /// Queues a note if this record, which took effect at the cluster time `time`, carries out an instruction.
     pub(crate) fn handle_applied(&mut self, time: Nanos, record: &ControlRecord) {
         // A recovery from data loss may drop the command that activated the rules version that allows audit
         // notes, so wait for the sequencer to announce again that it accepts them.
         self.is_invited &= !matches!(record, ControlRecord::Recover { .. });
+        self.accepts_operator_notes &= self.is_invited;
         let note = self.verified.iter().rev().find_map(|(instruction, approver)| {
             let (request, subject, salt) = self.effect(instruction, record)?;
             let id = XxHash3_64::oneshot_with_seed(salt, &instruction.id.to_le_bytes());
@@ -134,8 +175,14 @@ impl AuditNotes {
             return Vec::new();
         }
         self.unlogged.retain(|note| operators.accepted(note.id).is_none());
+        self.unlogged_changes.retain(|note| operators.accepted(note.id).is_none());
+        let changes = self.unlogged_changes.iter().filter(|_| self.accepts_operator_notes);
         let until = time.saturating_add(VALIDITY);
-        self.unlogged.iter().take(MAX_SUBMITTED).map(|note| Instruction { until, ..note.clone() }).collect()
+        changes
+            .chain(&self.unlogged)
+            .take(MAX_SUBMITTED)
+            .map(|note| Instruction { until, ..note.clone() })
+            .collect()
     }
 }
 
@@ -184,5 +231,19 @@ mod tests {
         assert!(operators.accept(&accepted(*id)));
         notes.handle_invitation();
         assert!(notes.poll(at, &operators).is_empty());
+    }
+
+    #[test]
+    fn a_changed_operator_is_noted_only_under_its_rules_and_each_time() {
+        let (mut notes, operators) = (AuditNotes::default(), OperatorState::default());
+        let removed = OperatorChange::Removed(OperatorName::new(b"ben").expect("short"));
+        (0..2).for_each(|_| notes.handle_operator_change(Nanos(5), &removed));
+        notes.handle_invitation();
+        assert!(notes.poll(Nanos(6), &operators).is_empty(), "a node of the last release could not read it");
+
+        notes.accept_operator_notes();
+        notes.handle_invitation();
+        let submitted = notes.poll(Nanos(6), &operators);
+        assert!(matches!(&submitted[..], [first, second] if first.id != second.id), "{submitted:?}");
     }
 }

@@ -201,6 +201,7 @@ impl Duty for SupervisorService {
             return Err(error).context("this supervisor has stopped participating; restart it");
         }
         self.node.set_operators(self.operators.current());
+        self.operators.take_changes().iter().for_each(|change| self.node.handle_operator_change(now, change));
         self.exits.take().for_each(|sequencer| self.node.handle_exit(sequencer));
         let restored = self.node.log().lineage().map(|lineage| lineage.restored);
         self.node

@@ -17,7 +17,7 @@ use wire::quotes::QuoteEntry;
 use wire::{AnyCommand, AttachmentKind, Command, Event, ExtraCommand, Frame, FrameError, Rules};
 
 /// The newest rules version that this build supports.
-pub const KNOWN_RULES: Rules = Rules(8);
+pub const KNOWN_RULES: Rules = Rules(9);
 
 /// The schema of the exchange.
 #[derive(Clone, Copy, Debug)]
@@ -81,6 +81,11 @@ impl Schema for ExchangeSchema {
 pub fn rules_of(encoded: &AdminCommand) -> Result<Rules, FrameError> {
     let since = match encoded.any_command()? {
         AnyCommand::Base(Command::DefineCurrency(body)) if body.decimals > 12 => Rules(6),
+        AnyCommand::Base(Command::MoveShares(_))
+            if encoded.parts().1.get(AttachmentKind::MovementId).is_some() =>
+        {
+            Rules(9)
+        }
         _ if [AttachmentKind::MinimumValue, AttachmentKind::UnlessDebt, AttachmentKind::KeepHalts]
             .iter()
             .any(|kind| encoded.parts().1.get(*kind).is_some()) =>

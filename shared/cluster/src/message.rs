@@ -115,6 +115,8 @@ pub enum Message {
     /// [`AuditNote`](wire::extra::AuditNote) commands. Supervisors do not read the log, so they have no other
     /// way to know this.
     AcceptsAuditNotes,
+    /// Like [`Message::AcceptsAuditNotes`], for the notes about changed operators.
+    AcceptsOperatorNotes,
 }
 
 /// The state of a node in its heartbeat.

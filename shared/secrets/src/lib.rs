@@ -20,5 +20,5 @@ mod tls;
 pub use credentials::{CredentialsError, read_credentials};
 pub use expiry::report_expiry;
 pub use files::{CHECK_INTERVAL, SecretsError, WatchedFiles, read, write};
-pub use operators::LiveOperators;
+pub use operators::{LiveOperators, OperatorChange, key_digits};
 pub use tls::{TlsIdentity, client_config, server_config};

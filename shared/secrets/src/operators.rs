@@ -7,9 +7,11 @@ use node::configuration::{OperatorEntry, Operators};
 use node::{Configuration, NodeEntry, health};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
+use wire::OperatorName;
 
 /// The file in a node's directory which says that the node has run with operators. A configuration that has
-/// lost them by mistake must not open the cluster to everyone at the next start.
+/// lost them by mistake must not open the cluster to everyone at the next start. The file has a line for each
+/// operator, so that a change is noticed even if it takes effect with a restart.
 const HAD_OPERATORS: &str = "had-operators";
 
 /// The operators' keys and permissions, from the configuration's `[[operator]]` and `[operators]` sections.
@@ -22,6 +24,38 @@ struct Shared {
     current: Mutex<Arc<Operators>>,
     /// The path of [`HAD_OPERATORS`].
     marker: PathBuf,
+    changes: Mutex<Vec<OperatorChange>>,
+}
+
+/// A change to the configuration's operators.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OperatorChange {
+    /// This operator is new, or has another key or other permissions.
+    Set(OperatorEntry),
+    /// This operator is no longer listed.
+    Removed(OperatorName),
+}
+
+/// An operator's public key in hexadecimal digits.
+#[must_use]
+pub fn key_digits(operator: &OperatorEntry) -> String {
+    let digits = operator.key.iter().flat_map(|byte| [byte >> 4, byte & 15]);
+    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+}
+
+/// The operator's line in [`HAD_OPERATORS`].
+fn line_of(operator: &OperatorEntry) -> String {
+    format!("{}\t{}\t{:?}\n", operator.name, key_digits(operator), operator.may)
+}
+
+/// What distinguishes `operators` from those whose lines are in `before`.
+fn changes_since(before: &str, operators: &[OperatorEntry]) -> Vec<OperatorChange> {
+    let names = before.lines().filter_map(|line| OperatorName::new(line.split('\t').next()?.as_bytes()).ok());
+    let removed = names.filter(|name| operators.iter().all(|operator| operator.name != *name));
+    let set = operators
+        .iter()
+        .filter(|operator| !before.split_inclusive('\n').any(|line| line == line_of(operator)));
+    set.cloned().map(OperatorChange::Set).chain(removed.map(OperatorChange::Removed)).collect()
 }
 
 impl LiveOperators {
@@ -67,22 +101,45 @@ impl LiveOperators {
         if let Some(shortage) = current.shortage().filter(|_| configuration.operators.is_open()) {
             tracing::error!("{shortage}");
         }
-        let operators = Self(Arc::new(Shared { current: Mutex::new(Arc::new(current)), marker }));
-        operators.note_operators();
+        let before = std::fs::read_to_string(&marker).ok();
+        let operators = Self(Arc::new(Shared {
+            current: Mutex::new(Arc::new(current)),
+            marker,
+            changes: Mutex::default(),
+        }));
+        operators.note_operators(before.as_deref());
         operators
     }
 
-    /// Creates the marker file once there is an operator. A full disk must not stop the node.
-    fn note_operators(&self) {
-        let marker = &self.0.marker;
-        if self.current().entries.is_empty() || marker.exists() {
+    /// Queues the changes since the operators in `before`, which is `None` at a node's first start, and brings
+    /// the marker file up to date. A full disk must not stop the node.
+    fn note_operators(&self, before: Option<&str>) {
+        let (marker, entries) = (&self.0.marker, &self.current().entries);
+        let changes = before.map(|before| changes_since(before, entries)).unwrap_or_default();
+        changes.iter().for_each(|change| match change {
+            OperatorChange::Set(operator @ OperatorEntry { name, may, .. }) => {
+                tracing::warn!(%name, key = key_digits(operator), ?may, "an operator was added or changed");
+            }
+            OperatorChange::Removed(name) => tracing::warn!(%name, "an operator was removed"),
+        });
+        self.0.changes.lock().unwrap_or_else(PoisonError::into_inner).extend(changes);
+        let lines: String = entries.iter().map(line_of).collect();
+        if lines == before.unwrap_or_default() {
             return;
         }
-        let created =
-            marker.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(marker, ""));
-        if let Err(error) = created {
-            tracing::error!(%error, "cannot create {}, so a start without operators would admit everyone", marker.display());
+        let written = marker
+            .parent()
+            .map_or(Ok(()), std::fs::create_dir_all)
+            .and_then(|()| std::fs::write(marker, lines));
+        if let Err(error) = written {
+            tracing::error!(%error, "cannot write {}, so a start without operators could admit everyone", marker.display());
         }
+    }
+
+    /// The changes since the last call, or since this node last ran.
+    #[must_use]
+    pub fn take_changes(&self) -> Vec<OperatorChange> {
+        std::mem::take(&mut self.0.changes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// The most recently loaded operators.
@@ -123,18 +180,8 @@ impl LiveOperators {
             if let Some(shortage) = read.shortage() {
                 tracing::error!("{shortage}");
             }
-            for OperatorEntry { name, key, may } in
-                read.entries.iter().filter(|entry| !current.entries.contains(entry))
-            {
-                let key: String = key
-                    .iter()
-                    .flat_map(|byte| [byte >> 4, byte & 15])
-                    .filter_map(|digit| char::from_digit(digit.into(), 16))
-                    .collect();
-                tracing::warn!(%name, key, ?may, "an operator was added or changed");
-            }
             *self.0.current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(read);
-            self.note_operators();
+            self.note_operators(Some(&current.entries.iter().map(line_of).collect::<String>()));
         }
     }
 }
@@ -198,6 +245,9 @@ mod tests {
         assert_eq!(reload(&[anna, TWO]), (1, true, false));
         assert_eq!(reload(&[TWO]), (0, true, true));
         assert_eq!(reload(&[anna, ben, TWO]), (2, false, false));
+        assert!(start().take_changes().is_empty());
+        std::fs::write(&path, format!("{cluster}\n{anna}")).unwrap();
+        assert_eq!(start().take_changes(), [OperatorChange::Removed(OperatorName::new(b"ben").unwrap())]);
         assert_eq!(reload(&[]), (0, true, false));
         assert!(!start().current().is_open(), "a restart does not open the cluster");
 

@@ -280,7 +280,8 @@ bodies! {
         /// What the operator requested.
         request: crate::operators::ClusterRequest,
         /// What `request` applies to, as text: the node's name, the sequence number of the quarantined
-        /// command, or the last epoch before a recovery.
+        /// command, or the last epoch before a recovery. For a changed operator, it is the name, a blank, and
+        /// the permissions as a decimal number with one bit for each.
         subject: crate::ReasonText,
         /// When the supervisors accepted the instruction. This can be well before the frame's timestamp,
         /// because the note cannot be logged while there is no leading sequencer.
@@ -326,6 +327,11 @@ impl<'a> AnyCommand<'a> {
             Self::Base(command) => command.kind().since(),
             #[cfg(feature = "exchange")]
             Self::Extra(ExtraCommand::RecallIds(_)) => Rules(7),
+            Self::Extra(ExtraCommand::AuditNote(note))
+                if note.request as u8 >= crate::operators::ClusterRequest::SetOperator as u8 =>
+            {
+                Rules(9)
+            }
             Self::Extra(command) if command.kind() as u8 >= FIRST_OF_RULES_8 => Rules(8),
             Self::Extra(command) if command.kind() as u8 >= ExtraCommandKind::Propose as u8 => Rules(7),
             Self::Extra(_) => Rules(6),

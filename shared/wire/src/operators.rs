@@ -108,5 +108,10 @@ choice!(
         Recover = 5,
         /// Make all engines skip a given command in the log.
         Quarantine = 6,
+        /// The configuration has a new operator, or gives one another key or other permissions. Since rules
+        /// version 9.
+        SetOperator = 7,
+        /// The configuration no longer has an operator. Since rules version 9.
+        RemoveOperator = 8,
     }
 );

@@ -212,4 +212,12 @@ behaviours! {
     /// A copy of each operator command is attached to one of its events, and supervisors record operations on
     /// nodes (such as a drain) in the log.
     audits_operators since 8;
+
+    /// Supervisors record in the log when an operator is added to the configuration, changed or removed.
+    audits_operator_changes since 9;
+    /// In continuous trading, a stop order whose stop price the last trade has already reached is rejected,
+    /// instead of being triggered at once.
+    rejects_reached_stops since 9;
+    /// A deposit or withdrawal of shares is idempotent if it carries an id.
+    identifies_share_movements since 9;
 }

@@ -200,8 +200,18 @@ fn describe_note(&AuditNote { request, subject, accepted, .. }: &AuditNote) -> S
         ClusterRequest::Remove => format!("remove the vote of node {subject}"),
         ClusterRequest::Recover => format!("accept a loss of data, and continue after epoch {subject}"),
         ClusterRequest::Quarantine => format!("quarantine command {subject}"),
+        ClusterRequest::SetOperator => describe_operator(&subject.to_string()),
+        ClusterRequest::RemoveOperator => format!("remove operator {subject}"),
     };
     format!("{what} (accepted at {})", Utc(accepted))
+}
+
+fn describe_operator(subject: &str) -> String {
+    let (name, bits) = subject.rsplit_once(' ').unwrap_or((subject, ""));
+    let bits: u8 = bits.parse().unwrap_or_default();
+    let may = (0..).zip(cluster::OperatorPermission::ALL).filter(|(bit, _)| bits >> bit & 1 == 1);
+    let may: Vec<_> = may.map(|(_, permission)| permission.to_string()).collect();
+    format!("add or change operator {name}, with the permissions [{}]", may.join(", "))
 }
 
 /// Describes the command inside a proposal's attached instruction.

@@ -15,7 +15,9 @@ use crate::instruments::{Instrument, LADDER_DIRECTIONS, are_valid, base_digits};
 use crate::limits::{MAX_CURRENCY_DECIMALS, MAX_FINER_DECIMALS};
 use crate::sessions::MovedSession;
 use crate::sessions::drop_copies::DropCopySource;
+use twox_hash::XxHash3_64;
 use wire::auction::PriceControls;
+use wire::batch::MovementId;
 use wire::command::{
     AssignSession, BeginNumbers, DefineAccount, DefineCurrency, DefineInstrument, DefineParticipant,
     DropCopy, InstrumentTerms, LogoutReason, MassScope, MoveShares, NameSession, OperatorAction, Permission,
@@ -32,6 +34,7 @@ use wire::{
     AccountId, AttachmentBuffer, AttachmentKind, CommandKind, CompId, CurrencyId, EventBody, InstrumentId,
     Money, Nanos, ParticipantId, ParticipantName, Price, Qty, SessionId,
 };
+use zerocopy::IntoBytes;
 
 /// Emits the command's success event or its rejection.
 fn announce_result<B: EventBody>(
@@ -241,11 +244,18 @@ impl Exchange {
         announce_result(CommandKind::NameSession, done.map(|()| SessionNamed { session, comp_id }), context);
     }
 
+    /// Deposits or withdraws shares. Their ids share one namespace with those of money.
     pub(crate) fn move_shares(&mut self, command: &MoveShares, context: &mut CommandContext<'_>) {
         let MoveShares { account, instrument, direction, qty, act, .. } = *command;
         let funded = self.instruments.get(instrument).is_some_and(|found| found.market.is_funded());
         let account = self.named_account(account, context);
-        let done = if self.trading_owner(account).is_none() {
+        let id =
+            context.attachments.value::<MovementId>().filter(|_| self.rules.identifies_share_movements());
+        let fields = MoveShares { account, reserved: [0; 7], act: OperatorAction::default(), ..*command };
+        let fields = XxHash3_64::oneshot_with_seed(CommandKind::MoveShares as u64, fields.as_bytes());
+        let done = if let Err(reason) = self.check_movement_id(id, fields) {
+            Err(reason)
+        } else if self.trading_owner(account).is_none() {
             Err(RejectReason::UnknownAccount)
         } else if self.instruments.get(instrument).is_none() {
             Err(RejectReason::UnknownInstrument)
@@ -271,6 +281,7 @@ impl Exchange {
             withheld: if funded { holding.open_sells } else { Qty(0) },
             act,
         });
+        self.ledger.settings.movements.extend(id.filter(|_| done.is_ok()).map(|id| (id.id, fields)));
         announce_result(CommandKind::MoveShares, done, context);
     }
 

@@ -27,6 +27,16 @@ impl Exchange {
         named.map_or(number, |named| self.find_account(&named.name).unwrap_or(NO_ACCOUNT))
     }
 
+    /// Fails if a deposit or withdrawal has used `id`. `fields` is the hash that tells a retry from another
+    /// command.
+    pub(crate) fn check_movement_id(&self, id: Option<MovementId>, fields: u64) -> Result<(), RejectReason> {
+        match id.and_then(|id| self.ledger.settings.movements.get(&id.id)) {
+            Some(known) if *known == fields => Err(RejectReason::DuplicateClOrdId),
+            Some(_) => Err(RejectReason::IdReused),
+            None => Ok(()),
+        }
+    }
+
     /// Deposits or withdraws money. The command is idempotent if it carries an id.
     pub(crate) fn move_money(&mut self, command: &MoveMoney, context: &mut CommandContext<'_>) {
         let account = self.named_account(command.account, context);
@@ -40,9 +50,8 @@ impl Exchange {
             is_fees.into(),
             MoveMoney { account, act: OperatorAction::default(), ..*command }.as_bytes(),
         );
-        let done = match id.and_then(|id| self.ledger.settings.movements.get(&id.id)) {
-            Some(known) if *known == fields => Err(RejectReason::DuplicateClOrdId),
-            Some(_) => Err(RejectReason::IdReused),
+        let done = match self.check_movement_id(id, fields).err() {
+            Some(reason) => Err(reason),
             None if self.accounts.terms(account).is_none() => Err(RejectReason::UnknownAccount),
             None if self.accounts.currency(currency).is_none() => Err(RejectReason::UnknownCurrency),
             None if amount <= Money(0) => Err(RejectReason::OutOfRange),

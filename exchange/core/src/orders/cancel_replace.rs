@@ -435,6 +435,9 @@ impl Exchange {
             });
         }
         checks::check_bands(instrument, &terms)?;
+        if order.ladder == LadderKind::Stop {
+            checks::check_stop_waits(instrument, &terms, self.rules)?;
+        }
         if !self.rules.forgets_old_ids() && self.cl_ord_ids.remaining() < self.orders.len() + 1 {
             return Err(RejectReason::BookFull);
         }

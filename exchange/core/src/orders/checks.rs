@@ -9,7 +9,7 @@ use wire::command::{InstrumentTerms, OrderType, Phase, PostOnly, RiskLimits, Sid
 use wire::event::RejectReason;
 use wire::market::MarketTerms;
 use wire::terms::{MAX_PRICE, MAX_QTY};
-use wire::{Money, Nanos, Price, Qty};
+use wire::{Money, Nanos, Price, Qty, Rules};
 
 use OrderType::{Limit, Market, Stop, StopLimit};
 use TimeInForce::{AtTheClose, AtTheOpen, Day, FillOrKill, GoodTillCancel, GoodTillDate, ImmediateOrCancel};
@@ -312,4 +312,28 @@ pub(crate) fn check_risk_limits(
         return Err(RejectReason::OpenOrdersLimit);
     }
     Ok(())
+}
+
+/// Whether a trade at `last` reaches the order's stop price. `last` is 0 if the instrument has never traded.
+pub(crate) fn is_stop_reached(terms: &Terms, last: Price) -> bool {
+    let stop = terms.stop_price;
+    last != Price(0)
+        && match terms.side {
+            Side::Buy => last >= stop,
+            Side::Sell => last <= stop,
+        }
+}
+
+/// Rejects an untriggered stop that would trigger at once. Its owner has most likely mistaken it for a limit
+/// order, and would trade at the market.
+#[inline(always)]
+pub(crate) fn check_stop_waits(
+    instrument: &Instrument,
+    terms: &Terms,
+    rules: Rules,
+) -> Result<(), RejectReason> {
+    let is_rejected = rules.rejects_reached_stops()
+        && instrument.market.phase == Phase::Continuous
+        && is_stop_reached(terms, instrument.last);
+    if is_rejected { Err(RejectReason::StopPriceRefused) } else { Ok(()) }
 }

@@ -10,7 +10,7 @@
 use crate::accounts::settlement::{Exposure, notional_value, required_funds};
 use crate::accounts::{Account, Accounts, Holding, HoldingId};
 use crate::exchange::{CommandContext, Exchange};
-use crate::instruments::{Instrument, MatchingTerms};
+use crate::instruments::MatchingTerms;
 use crate::ledger::FIRST_ACCOUNT;
 use crate::orders::checks::{self, RiskRequest};
 use crate::orders::cl_ord_ids::{ClOrdIdIndex, ClOrdIdKey, ClOrdIdRef, ClOrdIdState};
@@ -241,6 +241,9 @@ impl Exchange {
         let market = instrument.market;
         let limit = checks::worst_price(instrument, terms);
         let ladder = initial_ladder(market.phase, terms);
+        if ladder == LadderKind::Stop {
+            checks::check_stop_waits(instrument, terms, self.rules)?;
+        }
         let participant = self.sessions.participant(session);
         let rests = ladder != LadderKind::Book
             || market.phase != Phase::Continuous
@@ -479,7 +482,10 @@ impl Exchange {
         context: &mut CommandContext<'_>,
     ) {
         let continuous = market.phase == Phase::Continuous;
-        if continuous && order.ladder == LadderKind::Stop && self.is_stop_reached(order) {
+        if continuous
+            && order.ladder == LadderKind::Stop
+            && checks::is_stop_reached(order.terms(), self.instruments.existing(order.instrument()).last)
+        {
             self.trigger(order, market, true, context);
         }
         if continuous && order.ladder == LadderKind::Book {
@@ -490,17 +496,6 @@ impl Exchange {
         } else {
             self.rest_order(order, market);
         }
-    }
-
-    /// Whether the last trade price has reached the order's stop price.
-    fn is_stop_reached(&mut self, order: &Order) -> bool {
-        let Instrument { last, .. } = *self.instruments.existing(order.instrument());
-        let stop = order.terms().stop_price;
-        last != Price(0)
-            && match order.side() {
-                Side::Buy => last >= stop,
-                Side::Sell => last <= stop,
-            }
     }
 
     /// Cancels an order that is on a ladder. `request` is the ClOrdID of the cancel request, if there was

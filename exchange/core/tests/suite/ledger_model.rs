@@ -151,7 +151,13 @@ fn commands() -> usize {
 
 #[test]
 fn requests_to_the_ledger_give_the_models_events_and_balances() {
-    let coverage = agreed(WORLD, 31, commands());
+    let mut coverage = agreed(WORLD, 31, commands());
+    // A run can miss the rarest outcomes, and every change to the generator changes which run does.
+    for seed in 33..36 {
+        if [&OUTCOMES[..], &BATCH_OUTCOMES].iter().any(|outcomes| !missing(&coverage, outcomes).is_empty()) {
+            coverage.merge(&agreed(WORLD, seed, commands()));
+        }
+    }
     assert_eq!(missing(&coverage, &OUTCOMES), [""; 0], "{coverage}");
     assert_eq!(missing(&coverage, &BATCH_OUTCOMES), [""; 0], "{coverage}");
 }

@@ -154,8 +154,20 @@ fn a_stop_waits_out_of_the_book_until_a_trade_at_or_through_its_price() {
 }
 
 #[test]
-fn a_stop_whose_condition_is_met_on_entry_is_triggered_at_once() {
+fn a_stop_that_the_last_trade_has_reached_is_rejected_in_continuous_trading() {
     let mut venue = plain();
+    assert_eq!(venue.run(&stop(alice("untraded", Sell, 20, 0), 5)), ["untraded accepted"]);
+    trade_at(&mut venue, "x", 105);
+    for order in [stop(alice("s", Buy, 20, 0), 105), stop_limit(alice("s", Sell, 20, 200), 110)] {
+        assert_eq!(venue.run(&order), ["s refused: StopPriceRefused"]);
+    }
+    venue.phase(Phase::ClosingAuction);
+    assert_eq!(venue.run(&stop(alice("s", Buy, 20, 0), 105)), ["s accepted"]);
+}
+
+#[test]
+fn before_rules_9_a_stop_that_the_last_trade_has_reached_is_triggered_at_once() {
+    let mut venue = support::venue_under(wire::Rules(8), support::LIMITS, |_| {});
     trade_at(&mut venue, "x", 105);
     assert_eq!(
         venue.run(&stop(alice("s", Buy, 20, 0), 105)),
@@ -214,17 +226,15 @@ fn a_replaced_stop_keeps_its_priority_only_if_just_its_quantity_falls() {
     venue.send(&stop(replace(ALICE, "a3", "a2", Buy, 30, 0), 100));
     assert_eq!(venue.stops(Buy), ["b", "a3"].map(cl_ord_id));
     trade_at(&mut venue, "x", 90);
-    assert_eq!(
-        venue.run(&stop(replace(ALICE, "b2", "b", Buy, 30, 0), 90)),
-        ["b2 replaces b", "b2 triggered", "b2 Cancelled: NoLiquidity"]
-    );
+    assert_eq!(venue.run(&stop(replace(ALICE, "b2", "b", Buy, 30, 0), 90)), ["b2 refused: StopPriceRefused"]);
+    assert_eq!(venue.stops(Buy), ["b", "a3"].map(cl_ord_id), "a rejected replace leaves the order as it was");
 }
 
 #[test]
 fn a_triggered_stop_limit_order_keeps_its_stop_price_after_a_replace() {
     let mut venue = plain();
-    trade_at(&mut venue, "x", 100);
     venue.send(&stop_limit(alice("s", Buy, 30, 90), 100));
+    trade_at(&mut venue, "x", 100);
     let command = replace_with_terms(replace(ALICE, "s2", "s", Buy, 30, 95), |t| {
         (t.order_type, t.stop_price) = (StopLimit, Price(200));
     });

@@ -66,7 +66,9 @@ pub(super) const fn reject(reason: RejectReason) -> &'static str {
         RejectReason::OutsideBands => "price outside the bands",
         RejectReason::OutsideCollar => "price outside the collar",
         RejectReason::WouldTake => "post only, but would match",
-        RejectReason::StopPriceRefused => "the stop price is no price of the instrument",
+        RejectReason::StopPriceRefused => {
+            "the stop price is no price of the instrument, or the last trade has reached it"
+        }
         RejectReason::DisplayRefused => "quantity to show is no multiple of the lot or above the order's",
         RejectReason::MinimumRefused => "minimum quantity is no multiple of the lot or above the order's",
         RejectReason::ExpiryRefused => "the expiry is not in the future",

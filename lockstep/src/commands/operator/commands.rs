@@ -43,9 +43,9 @@ pub(crate) enum ExchangeCommand {
     Halt(WithIdentity<HaltArgs>),
     /// Sets the trading phase of an instrument, or of all.
     Phase(WithIdentity<PhaseArgs>),
-    /// Deposits money or shares into an account. `--id` makes a deposit of money idempotent.
+    /// Deposits money or shares into an account. `--id` makes a deposit idempotent.
     Deposit(WithIdentity<TransferArgs>),
-    /// Withdraws money or shares from an account. `--id` makes a withdrawal of money idempotent.
+    /// Withdraws money or shares from an account. `--id` makes a withdrawal idempotent.
     Withdraw(WithIdentity<TransferArgs>),
     /// Busts a trade.
     Bust(WithIdentity<BustArgs>),

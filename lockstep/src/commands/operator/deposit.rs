@@ -4,7 +4,7 @@ use super::ExchangeClient as _;
 use super::account::Account;
 use super::commands::instrument;
 use super::{Identity, InstructionClient};
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use cluster::AdminCommand;
 use exchange_control::commands;
 use std::io::Write;
@@ -26,7 +26,7 @@ pub(crate) struct TransferArgs {
     amount: String,
     /// The currency's code, or the instrument's symbol.
     of: String,
-    /// An idempotency key for money, such as the bank's reference (since rules version 6). If the outcome is
+    /// An idempotency key, such as the bank's reference (rules 6 for money, 9 for shares). If the outcome is
     /// unknown, retry with the same id. By default an id is generated and printed.
     #[arg(long, value_name = "ID", value_parser = id)]
     id: Option<String>,
@@ -56,41 +56,45 @@ impl TransferArgs {
     ) -> anyhow::Result<Vec<AdminCommand>> {
         let (configuration, act) = (client.configuration(), identity.act());
         let code = self.of.as_bytes();
-        if let Some(currency) = configuration.currencies.iter().find(|entry| entry.code.as_bytes() == code) {
-            let (account, mut attached) = self.account.in_command();
-            let command =
-                commands::move_money(account, direction, &self.amount, currency.id, currency.decimals, act)?;
-            if let Some(id) =
-                self.id.clone().map_or_else(|| generate_id(client, identity), |id| Ok(Some(id)))?
-            {
-                commands::attach_id(&id, &mut attached)?;
-            }
-            return Ok(vec![command.with(attached.get())]);
-        }
-        let shown = configuration.path.display();
-        let terms = instrument(configuration, &self.of)
-            .with_context(|| format!("{shown} lists no currency \"{}\" either", self.of))?;
-        let Account::Number(account) = self.account else {
-            bail!("account: only trading accounts have shares; give the account's number");
+        let (account, mut attached) = self.account.in_command();
+        let currency = configuration.currencies.iter().find(|entry| entry.code.as_bytes() == code);
+        let (command, id_since) = if let Some(currency) = currency {
+            (
+                commands::move_money(account, direction, &self.amount, currency.id, currency.decimals, act)?,
+                Rules(6),
+            )
+        } else {
+            let shown = configuration.path.display();
+            let terms = instrument(configuration, &self.of)
+                .with_context(|| format!("{shown} lists no currency \"{}\" either", self.of))?;
+            (commands::move_shares(account, direction, &self.amount, terms, act)?, Rules(9))
         };
-        ensure!(self.id.is_none(), "--id is for money only: leave it out for shares");
-        Ok(vec![commands::move_shares(account, direction, &self.amount, terms, act)?])
+        if let Some(id) =
+            self.id.clone().map_or_else(|| generate_id(client, identity, id_since), |id| Ok(Some(id)))?
+        {
+            commands::attach_id(&id, &mut attached)?;
+        }
+        Ok(vec![command.with(attached.get())])
     }
 }
 
 /// Generates an idempotency key, or returns `None` if the active rules version is unknown or does not support
 /// one. The key is printed before anything is sent, so that the operator can retry safely if the console
 /// dies.
-fn generate_id(client: &mut InstructionClient, identity: &Identity) -> anyhow::Result<Option<String>> {
+fn generate_id(
+    client: &mut InstructionClient,
+    identity: &Identity,
+    since: Rules,
+) -> anyhow::Result<Option<String>> {
     let until = identity.hand_over.as_ref().map(|_| client.monitor.now().saturating_add(HAND_OVER_WAIT));
     while client.hot_supplement().is_none() && until.is_none_or(|until| client.monitor.now() < until) {
         client.receive("an engine that is hot", &mut |_| {})?;
     }
     let mut out = launcher::stdout();
-    if !client.active_rules().is_some_and(Rules::has_ledger_batches) {
+    if client.active_rules().is_none_or(|active| active < since) {
         writeln!(
             out,
-            "This command has no id, which needs a running cluster and `lockstep rules 6`: a repetition is executed again."
+            "This command has no id, which needs a running cluster and `lockstep rules {since}`: a repetition is executed again."
         )?;
         return Ok(None);
     }

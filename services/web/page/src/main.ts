@@ -50,7 +50,7 @@ const account = new Account(stream, () => {
 const ticket = trading ? new Ticket(account) : undefined;
 const orders = trading ? new Orders(account) : undefined;
 const wallet = trading ? new Wallet(stream, account) : undefined;
-const ticker = new TickerLine(stream);
+const ticker = new TickerLine(stream, (last) => ticket?.setLastPrice(last));
 const chart = new Chart(stream);
 const book = new Book(
   (at, side) => ticket?.pick(at, side),

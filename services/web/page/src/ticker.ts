@@ -28,7 +28,10 @@ export const changeText = (percent: string) => `${Number(percent) >= 0 ? '+' : '
 export class TickerLine {
   private unsubscribe = () => {};
 
-  constructor(private readonly stream: Stream) {}
+  constructor(
+    private readonly stream: Stream,
+    private readonly onLastPrice: (last: string | null) => void,
+  ) {}
 
   show(instrument: Instrument) {
     const { symbol } = instrument;
@@ -39,6 +42,7 @@ export class TickerLine {
   }
 
   private render(instrument: Instrument, { auction, last, high, low, volume, changePercent }: Ticker) {
+    this.onLastPrice(last);
     find('#auction').textContent = auction ? auctionText(auction, instrument) : '';
     const shown = last === null ? '' : price(last, instrument);
     find('#last').textContent = shown;

@@ -39,6 +39,7 @@ export class Ticket {
   private instrument?: Instrument;
   private sides: Sides = { bids: [], asks: [] };
   private phase = 'continuous';
+  private lastPrice: string | null = null;
   private isLive = false;
   private isSending = false;
   private readonly form = find<HTMLFormElement>('#ticket');
@@ -94,6 +95,12 @@ export class Ticket {
   /** The trading phase of the selected instrument. */
   setPhase(phase: string) {
     this.phase = phase;
+    this.draw();
+  }
+
+  /** The price of the selected instrument's last trade. */
+  setLastPrice(last: string | null) {
+    this.lastPrice = last;
     this.draw();
   }
 
@@ -208,6 +215,13 @@ export class Ticket {
     this.renderHoldings(instrument);
   }
 
+  /** Whether the order is a stop that would not wait. Depending on its rules, the exchange rejects it or executes it at once. */
+  private isStopReached(): boolean {
+    const { side, stopPrice } = this.input();
+    const stop = parsed(stopPrice);
+    return !!stop && this.lastPrice !== null && (side === 'buy' ? stop.lte(this.lastPrice) : stop.gte(this.lastPrice));
+  }
+
   private renderEstimate(instrument: Instrument) {
     const draft = this.drafted();
     const found = estimate(draft, this.sides, inTier(instrument, this.account.feeTier));
@@ -217,6 +231,7 @@ export class Ticket {
     find('#fee').textContent = found ? `≈ ${money(found.fee, instrument.currency)}` : '–';
     let warning = '';
     if (this.obstacle()) warning = this.obstacle();
+    else if (this.isStopReached()) warning = `The market has already reached this stop price. To ${draft.side} at a better price than now, use a limit order.`;
     else if (found && this.account.holdings && draft.side === 'buy' && found.value.plus(found.fee).gt(spendable)) warning = 'This costs more than you can spend.';
     else if (found && this.account.holdings && draft.side === 'sell' && draft.quantity?.gt(shares)) warning = 'This is more than you hold.';
     else if (found && found.beyond > FAR) warning = `This price is ${(100 * found.beyond).toFixed(0)} % ${draft.side === 'buy' ? 'above' : 'below'} the market.`;

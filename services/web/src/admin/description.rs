@@ -163,6 +163,7 @@ pub(super) fn endpoints() -> Vec<Endpoint> {
         action::<market::ListInstrument>(Staff),
         action::<market::ChangeInstrument>(Staff),
         action::<market::ChangePhase>(Staff),
+        action::<market::SetPriceBands>(Staff),
         action::<market::SetReferencePrice>(Staff),
         action::<market::Bust>(Staff),
         action::<market::Correct>(Staff),

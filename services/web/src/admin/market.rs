@@ -6,9 +6,9 @@ use crate::listing::{FEE_DECIMALS, FeeTier, TickBand};
 use cluster::AdminCommand;
 use exchange_control::commands;
 use wire::auction::{Corridor, PriceControls};
-use wire::command::{DefineCurrency, DefineInstrument};
+use wire::command::{DefineCurrency, DefineInstrument, SetBands};
 use wire::market::{self, BaseAsset, Delisted, Fees, Lot, MarketError, MarketTerms};
-use wire::operators::FirstFree;
+use wire::operators::{FirstFree, KeepHalts};
 use wire::terms::{self, Checks, EngineLimit, InstrumentTerms, MAX_QUANTITY_DECIMALS, MassScope};
 use wire::{
     AttachmentBuffer, AttachmentKind, CurrencyCode, CurrencyId, InstrumentId, Price, Qty, Symbol, TradeId,
@@ -93,6 +93,20 @@ requests! {
         symbol: Option<String>,
         /// The new phase.
         phase: NewPhase,
+        /// If true, halted instruments stay halted when all instruments change their phase. Needs rules 7.
+        keep_halts: Option<bool>,
+    }
+
+    /// Sets an instrument's price bands. Open orders are not affected.
+    pub(super) struct SetPriceBands {
+        /// The instrument.
+        symbol: String,
+        /// The lowest limit price of an order; "0" for none.
+        low: String,
+        /// The highest limit price of an order; "0" for none.
+        high: String,
+        /// How far from the reference price an order may be priced; "0" for no limit.
+        collar: String,
     }
 
     /// Sets the reference price, from which the collar and the corridors are measured until the next trade.
@@ -333,7 +347,35 @@ impl Action for ChangePhase {
 
     fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
         let instrument = context.instrument_or_all(self.symbol.as_deref())?;
-        Ok(commands::set_phase(instrument, self.phase.into(), context.act))
+        let command = commands::set_phase(instrument, self.phase.into(), context.act);
+        match self.keep_halts {
+            Some(true) if self.symbol.is_some() => {
+                Err(invalid("keepHalts", "keepHalts is for all instruments: leave out symbol"))
+            }
+            Some(true) => Ok(command.with_value(&KeepHalts(1))),
+            _ => Ok(command),
+        }
+    }
+}
+
+impl Action for SetPriceBands {
+    const PATH: &str = "/admin/v1/instruments/bands";
+
+    fn command(self, context: &mut Context<'_>) -> Result<AdminCommand, Problem> {
+        let terms = context.instrument(&self.symbol)?;
+        let (low, high) = (price("low", &self.low, &terms)?, price("high", &self.high, &terms)?);
+        if high != Price(0) && low > high {
+            return Err(invalid("low", "low must not be above high"));
+        }
+        // A reference price of 0 keeps the current one.
+        let bands =
+            terms::Bands { low, high, collar: price("collar", &self.collar, &terms)?, reference: Price(0) };
+        Ok(AdminCommand::of(&SetBands {
+            instrument: terms.instrument,
+            reserved: [0; 4],
+            bands,
+            act: context.act,
+        }))
     }
 }
 

@@ -32,7 +32,7 @@ requests! {
         asset: String,
         /// The amount, as a decimal string in units of `asset`.
         amount: String,
-        /// The movement's idempotency key, such as the bank's reference. Required for an asset.
+        /// The movement's idempotency key, such as the bank's reference. Required for an asset; for shares it needs rules 9.
         id: Option<String>,
     }
 }
@@ -50,24 +50,31 @@ impl Action for NewMovement {
             .ok()
             .filter(|terms| context.state.ledger.markets.base(terms.instrument).is_none());
         if let Some(terms) = shares.filter(|_| asset.is_err() && self.direction != Direction::FeePayout) {
-            if self.id.is_some() {
+            let command = commands::move_shares(account, direction, &self.amount, &terms, act)?;
+            let Some(id) = self.id else { return Ok(command) };
+            if !context.state.rules.identifies_share_movements() {
                 return Err(invalid(
                     "id",
-                    "id is for assets only: a repeated movement of shares is executed again",
+                    "a movement of shares can have an id once `lockstep rules 9` has run",
                 ));
             }
-            return Ok(commands::move_shares(account, direction, &self.amount, &terms, act)?);
+            return Ok(command.with(attached_id(&id)?.get()));
         }
         let (currency, decimals) = asset?;
         let command = commands::move_money(account, direction, &self.amount, currency, decimals, act)?;
         let id = self.id.ok_or_else(|| {
             Problem::field("id", "id is missing: with it the request can be repeated safely")
         })?;
-        let mut attached = AttachmentBuffer::default();
-        commands::attach_id(&id, &mut attached).map_err(|error| Problem::field("id", error.to_string()))?;
+        let mut attached = attached_id(&id)?;
         if self.direction == Direction::FeePayout {
             attached.add(&HouseFees(1));
         }
         Ok(command.with(attached.get()))
     }
+}
+
+fn attached_id(id: &str) -> Result<AttachmentBuffer, Problem> {
+    let mut attached = AttachmentBuffer::default();
+    commands::attach_id(id, &mut attached).map_err(|error| Problem::field("id", error.to_string()))?;
+    Ok(attached)
 }

@@ -296,7 +296,8 @@ impl Admin {
                     Ok(Some(self.outcome(Stage::Repeated, instruction)))
                 }
                 Err((reason, debts)) => {
-                    let problem = rejected(command.map_or(0, |command| command.kind), reason, &debts);
+                    let problem =
+                        rejected(command.map_or(0, |command| command.kind), reason, &debts).because(reason);
                     Err(super::holds::name_blocking_holds(problem, reason, command, &self.app.state()))
                 }
                 Ok(outcome) => Ok(Some(outcome)),

@@ -59,6 +59,10 @@ pub(super) fn of(
     let terms = &terms;
     let scale = state.ledger.value(&instrument.terms, Price(1), Qty(1));
     check_terms(instrument, &state.ledger.markets.of(&instrument.terms), scale, terms).map_err(rejected)?;
+    if state.rules.rejects_reached_stops() && triggers_at_once(instrument, terms) {
+        return Err(refusals::of_reached_stop(state, terms)
+            .unwrap_or_else(|| rejected(RejectReason::StopPriceRefused)));
+    }
     let limit = instrument.limit(terms);
     let fills = estimate(state, instrument, terms, limit);
     if terms.post_only == PostOnly::Yes && fills.qty > 0 {
@@ -216,6 +220,15 @@ fn check_terms(
         .check_new_order(terms, Nanos(0))
 }
 
+/// Whether this is a stop order whose stop price the last trade has already reached.
+fn triggers_at_once(instrument: &Instrument, terms: &Terms) -> bool {
+    let (last, stop) = (instrument.last, terms.stop_price);
+    matches!(terms.order_type, OrderType::Stop | OrderType::StopLimit)
+        && instrument.phase() == wire::terms::Phase::Continuous
+        && last != Price(0)
+        && if terms.side == Side::Buy { last >= stop } else { last <= stop }
+}
+
 fn warnings(instrument: &Instrument, terms: &Terms, fills: &Fills) -> Vec<String> {
     let (last, price) = (instrument.last, terms.price);
     let is_far = |price: Price| {
@@ -223,6 +236,9 @@ fn warnings(instrument: &Instrument, terms: &Terms, fills: &Fills) -> Vec<String
     };
     let text = |price: Price| amount(price.0, instrument.terms.price_decimals);
     let mut warnings = Vec::new();
+    if triggers_at_once(instrument, terms) {
+        warnings.push(format!("it would trigger at once, because the last price is {}", text(last)));
+    }
     if price != Price(0) && is_far(price) {
         warnings.push(format!("the price {} is far from the last one, {}", text(price), text(last)));
     }

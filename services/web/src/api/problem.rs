@@ -103,6 +103,8 @@ pub(crate) enum Code {
     WouldMatch,
     /// The stop price is not valid.
     InvalidStopPrice,
+    /// The last trade has already reached the stop price, so the order would trigger at once.
+    StopPriceReached,
     /// The displayed quantity is not valid.
     InvalidDisplayQuantity,
     // -- the account
@@ -190,6 +192,9 @@ pub(crate) struct Problem {
     /// The position of the failed operation in its group, starting at 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     operation: Option<u8>,
+    /// In the administration API, why the exchange rejected a command, such as `insufficientFunds`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<Box<str>>,
     /// The seconds to wait before retrying.
     #[serde(skip)]
     retry_after: Option<u64>,
@@ -218,6 +223,7 @@ impl Problem {
             detail: detail.into(),
             field: None,
             operation: None,
+            reason: None,
             retry_after: None,
         }
     }
@@ -264,6 +270,13 @@ impl Problem {
         Self { operation: u8::try_from(number).ok(), detail, ..self }
     }
 
+    /// Adds the engine's reason, for scripts that tell one rejected command from another.
+    pub(crate) fn because(self, reason: wire::event::RejectReason) -> Self {
+        let mut name = format!("{reason:?}");
+        name[..1].make_ascii_lowercase();
+        Self { reason: Some(name.into()), ..self }
+    }
+
     /// Replaces the human-readable detail.
     pub(crate) fn saying(self, detail: impl Into<String>) -> Self {
         Self { detail: detail.into(), ..self }
@@ -282,9 +295,9 @@ impl Problem {
 
 impl IntoResponse for Problem {
     fn into_response(self) -> Response {
-        let Self { status, code, ref detail, field, operation, retry_after } = self;
+        let Self { status, code, ref detail, field, operation, ref reason, retry_after } = self;
         let mut response = ProblemDetails { status, code, detail, field, retry_after }.into_response();
-        if operation.is_some() {
+        if operation.is_some() || reason.is_some() {
             *response.body_mut() = serde_json::to_vec(&self).expect("numbers and strings").into();
         }
         response

@@ -8,6 +8,7 @@ use axum::http::StatusCode;
 use orders::Instrument;
 use wire::InstrumentId;
 use wire::event::RejectReason;
+use wire::terms::{MAX_PRICE, Side, Terms};
 use wire::{Nanos, Price};
 
 /// The error for a request that the engine rejected. If `instrument` is given, the message includes its tick,
@@ -176,6 +177,19 @@ pub(super) fn of_order(reason: RejectReason, state: &ExchangeState, id: Instrume
         RejectReason::NotInThisPhase if market.is_delisted => problem.saying("the instrument is delisted"),
         _ => problem,
     }
+}
+
+/// The error for a stop order that would trigger at once, or `None` if it would wait or has an invalid stop
+/// price. The engine gives both faults one reason, because programs of earlier releases can read no new one.
+pub(super) fn of_reached_stop(state: &ExchangeState, terms: &Terms) -> Option<Problem> {
+    let instrument = state.orders.instrument(terms.instrument)?;
+    let (stop, market) = (terms.stop_price, state.ledger.markets.of(&instrument.terms));
+    let is_valid = (Price(1)..=MAX_PRICE).contains(&stop) && stop.0 % market.tick_at(stop).0 == 0;
+    let (side, other) = if terms.side == Side::Buy { ("above", "below") } else { ("below", "above") };
+    let detail = format!(
+        "the stop price must be {side} the last trade, or the order would trigger at once; to trade {other} it, use a limit order"
+    );
+    is_valid.then(|| rule("stopPrice", Code::StopPriceReached, detail))
 }
 
 fn rule(field: &'static str, code: Code, detail: impl Into<String>) -> Problem {

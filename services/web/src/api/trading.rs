@@ -14,6 +14,7 @@ use super::guard::Trader;
 use super::preview::{self, Preview};
 use super::problem::{Code, Problem};
 use super::queue::{RequestQueue, Subject};
+use super::wallet::position::catch_up_if_possible;
 use super::{instrument, refusals, trading_day};
 use crate::answered::{AnsweredOrders, KnownOrder, wait_for};
 use crate::app::App;
@@ -27,7 +28,7 @@ use crate::state::{ExchangeState, ExecutedRequest};
 use axum::http::StatusCode;
 use std::sync::Arc;
 use wire::event::RejectReason;
-use wire::terms::{SelfTrade, Side};
+use wire::terms::{SelfTrade, Side, Terms};
 use wire::{ClOrdId, InstrumentId, Nanos, OrderId, Price, SessionId, Symbol};
 
 /// The most history records scanned when looking up a finished order by id.
@@ -88,13 +89,19 @@ impl Target {
         }
     }
 
-    /// Resolves the target to an order id. An order that was just acknowledged may not be in this node's
-    /// state yet, so if none is found, the search is repeated once the state has caught up with all
-    /// responses.
+    /// Resolves the target to an order id. A client concludes from "unknown order" that it has none, so that
+    /// answer needs a state that has caught up with the log.
     async fn resolve(&self, app: &App, trader: Trader) -> Result<OrderId, Problem> {
         trading_day::check(app, trader).await?;
         let key = match self {
-            Self::Id(id) => return Ok(*id),
+            Self::Id(id) => {
+                // An order's id is the sequence number of its command, so the state knows all earlier ones.
+                let is_ahead = id.0 >= app.state().place.cause.seq.0;
+                if is_ahead && app.answered.find(&app.state(), trader.session, *id).is_none() {
+                    catch_up_if_possible(app, trader).await?;
+                }
+                return Ok(*id);
+            }
             Self::ClientOrderId(key) => key,
         };
         let search = |state: &ExchangeState| {
@@ -102,6 +109,10 @@ impl Target {
         };
         let mut found = search(&app.state());
         if found.is_none() && AnsweredOrders::arrived(app).await {
+            found = search(&app.state());
+        }
+        if found.is_none() {
+            catch_up_if_possible(app, trader).await?;
             found = search(&app.state());
         }
         // Check the trading day again. Its end evicts the client order ids of finished orders, so if it ended
@@ -216,6 +227,7 @@ async fn place_order(
             repeated(first)
         }
         outcome => {
+            check_stop(app, &requested.terms, &outcome)?;
             let id = executed_order(app, requested.terms.instrument, outcome)?;
             // This outcome came from an event that was matched only by ClOrdID. It may belong to a different
             // request that used the same idempotency key at another web node. If so, fail with a key reuse
@@ -371,6 +383,7 @@ async fn alter(
             order(StatusCode::OK, find_order(app, trader, id)?)
         }
         outcome => {
+            check_stop(app, &known.terms, &outcome)?;
             executed_order(app, known.terms.instrument, outcome)?;
             order(StatusCode::OK, find_order(app, trader, id)?)
         }
@@ -388,8 +401,10 @@ pub(crate) async fn cancel_all(
     let cancelled = |orders| Ok((StatusCode::OK, Answer::CancelledAll(orders)));
     let is_same = |first: &ExecutedRequest| matches!(first, ExecutedRequest::CancelledAll { .. });
     if key.is_some() {
-        // Catch up before checking for a retry: the first attempt may have been acknowledged before its
-        // events reached this node.
+        // This may be a retry of a request that another web node has just executed. Cancelling again would
+        // remove the orders placed since, so catch up with the log to detect the retry. If catching up fails,
+        // cancel anyway, because leaving the old orders in the book would be worse.
+        _ = catch_up_if_possible(app, trader).await;
         AnsweredOrders::arrived(app).await;
     }
     if let Some(ExecutedRequest::CancelledAll { orders }) = find_repeated(app, trader, key.as_ref(), is_same)?
@@ -560,13 +575,6 @@ async fn carry_out(app: &App, trader: Trader, mut fields: Fields) -> Answered {
         Some(("cancelAll", mut all)) => {
             let (symbol, key) = (all.text("symbol")?, read_own_key(&mut all)?);
             all.finish()?;
-            if key.is_some() && app.state().has_rules_6() {
-                // This may be a retry of a batch that cancels all orders and then places new ones, and that
-                // another web node has just executed. Cancelling again would remove those new orders, so
-                // catch up with the log to detect the retry. If catching up fails, cancel anyway, because
-                // leaving the old orders in the book would be worse.
-                _ = super::wallet::position::catch_up(app, trader).await;
-            }
             cancel_all(app, trader, symbol.as_deref(), key).await
         }
         _ => {
@@ -606,6 +614,16 @@ pub(super) fn unanswered(error: RequestError) -> Problem {
         RequestError::Unknown => (StatusCode::GATEWAY_TIMEOUT, Code::OutcomeUnknown),
     };
     Problem::new(status, code, error.to_string()).later(Nanos::SECOND)
+}
+
+/// Fails if the engine has rejected an order with these terms because its stop price is already reached.
+fn check_stop(app: &App, terms: &Terms, outcome: &RequestOutcome) -> Result<(), Problem> {
+    match outcome {
+        RequestOutcome::EngineRejected { reason: RejectReason::StopPriceRefused, .. } => {
+            refusals::of_reached_stop(&app.state(), terms).map_or(Ok(()), Err)
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Converts an outcome into the affected order's id, or into an HTTP error.

@@ -21,8 +21,9 @@ use wire::{
 /// The highest price, and the largest quantity.
 const MOST: i64 = 1 << 40;
 
-/// What makes a deposit or withdrawal the same again: account, currency, direction, amount, and whether it is one of fees.
-pub(super) type Movement = (u32, u16, Transfer, i128, bool);
+/// What makes a deposit or withdrawal the same again: account, currency (or else instrument), direction, amount, and whether it is one
+/// of fees.
+pub(super) type Movement = (u32, Result<u16, u32>, Transfer, i128, bool);
 
 fn are_valid_bands(bands: &wire::command::Bands) -> bool {
     let (low, high) = ({ bands.low }.0, { bands.high }.0);
@@ -197,7 +198,7 @@ impl Model {
         let (account, currency, amount) = (self.named_account(c.account), c.currency, { c.amount }.0);
         let id = self.attached.get().value::<MovementId>().map(|id| id.id);
         let is_fees = self.attached.get().value::<HouseFees>().is_some();
-        let movement = (account.0, currency.0, c.direction, amount, is_fees);
+        let movement = (account.0, Ok(currency.0), c.direction, amount, is_fees);
         match id.and_then(|id| self.movements.get(&id)) {
             Some(first) if *first == movement => return Err(RejectReason::DuplicateClOrdId),
             Some(_) => return Err(RejectReason::IdReused),
@@ -251,6 +252,13 @@ impl Model {
     fn move_shares(&mut self, c: &MoveShares) -> Result<(), RejectReason> {
         let (account, instrument, qty) =
             (self.named_account(c.account), c.instrument, i128::from({ c.qty }.0));
+        let id = self.attached.get().value::<MovementId>().map(|id| id.id).filter(|_| self.rules >= 9);
+        let movement = (account.0, Err(instrument.0), c.direction, qty, false);
+        match id.and_then(|id| self.movements.get(&id)) {
+            Some(first) if *first == movement => return Err(RejectReason::DuplicateClOrdId),
+            Some(_) => return Err(RejectReason::IdReused),
+            None => {}
+        }
         if self.trading_owner(account.0).is_none() {
             return Err(RejectReason::UnknownAccount);
         }
@@ -271,6 +279,7 @@ impl Model {
             return Err(RejectReason::InsufficientShares);
         }
         let moved = if comes_in { qty } else { -qty };
+        self.movements.extend(id.map(|id| (id, movement)));
         self.holdings.insert((account.0, instrument.0));
         *self.shares.entry(instrument.0).or_default() += moved;
         *self.positions.entry((account.0, instrument.0)).or_default() += moved;

@@ -186,6 +186,9 @@ impl Model {
             return Ok((Order { ask, cl_ord_id: c.cl_ord_id, ..*old }, false));
         }
         self.check_price(&asked)?;
+        if !old.triggered {
+            self.check_stop_waits(&asked)?;
+        }
         if self.rules < 3 && self.cl_ord_ids_left() < self.orders.len() + 1 {
             return Err(RejectReason::BookFull);
         }

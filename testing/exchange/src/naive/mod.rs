@@ -342,7 +342,9 @@ impl Model {
             ExtraCommand::SetSession(c) => self.set_session(c),
             ExtraCommand::SetMarket(c) => self.set_market(c),
             ExtraCommand::SetFeeTier(c) => self.set_fee_tier(c),
-            ExtraCommand::AuditNote(c) if self.rules >= 8 => return self.announce_nothing(c.act),
+            ExtraCommand::AuditNote(c) if self.rules >= if c.request as u8 > 6 { 9 } else { 8 } => {
+                return self.announce_nothing(c.act);
+            }
             ExtraCommand::AuditNote(_) => Err(RejectReason::OutOfRange),
             ExtraCommand::VoidHold(c) => self.void_hold(c),
             other => self.execute_rules_7(other),

@@ -274,6 +274,7 @@ impl Model {
         self.check_tick_table(&asked, None)?;
         self.check_phase(&asked)?;
         self.check_price(&asked)?;
+        self.check_stop_waits(&asked)?;
         let (mut order, at_once) = (self.order_of(c, asked.normalized()), self.never_rests(&asked));
         order.funded_at = self.funding_price(&order, at_once);
         self.check_room(&order)?;
@@ -356,7 +357,7 @@ impl Model {
         let phase = self.phase(order.ask.instrument);
         let waits_for_the_close = order.ask.tif == TimeInForce::AtTheClose && phase != Phase::ClosingAuction;
         if order.ask.is_stop() && !order.triggered {
-            if phase == Phase::Continuous && self.is_reached(&order) {
+            if phase == Phase::Continuous && self.is_reached(&order.ask) {
                 let order = self.trigger(order);
                 return self.match_incoming(order, entry);
             }
@@ -380,12 +381,21 @@ impl Model {
     }
 
     /// Whether the last trade price has reached the stop price.
-    fn is_reached(&self, order: &Order) -> bool {
-        let last = self.instruments[&order.ask.instrument.0].last;
+    fn is_reached(&self, ask: &Ask) -> bool {
+        let last = self.instruments[&ask.instrument.0].last;
         last != 0
-            && match order.ask.side {
-                Side::Buy => order.ask.stop <= last,
-                Side::Sell => order.ask.stop >= last,
+            && match ask.side {
+                Side::Buy => ask.stop <= last,
+                Side::Sell => ask.stop >= last,
             }
+    }
+
+    /// The last part of check 13, for an order that is not triggered.
+    pub(super) fn check_stop_waits(&self, ask: &Ask) -> Result<(), RejectReason> {
+        let is_continuous = self.phase(ask.instrument) == Phase::Continuous;
+        if self.rules >= 9 && ask.is_stop() && is_continuous && self.is_reached(ask) {
+            return Err(RejectReason::StopPriceRefused);
+        }
+        Ok(())
     }
 }

@@ -160,7 +160,14 @@ impl Generator {
         let direction = d.of(&[Transfer::Deposit, Transfer::Withdrawal]);
         let qty = Qty(d.weighed(&[(20, 100), (20, 50), (10, 10), (1, 0), (1, u64::MAX), (1, (1 << 60) + 1)]));
         let (account, instrument) = (self.any_account(d), self.any_instrument(d));
-        MoveShares { account, instrument, direction, reserved: [0; 7], qty, act: act() }.into()
+        let command = MoveShares { account, instrument, direction, reserved: [0; 7], qty, act: act() };
+        if self.latest < Rules(9) || !d.one_in(3) {
+            return command.into();
+        }
+        // Few ids, which movements of money use too, so that some commands are retries and some are not.
+        let id = crate::support::cl_ord_id(&format!("m{}", self.asked / 400));
+        let same = MoveShares { account: wire::AccountId(2), qty: Qty(10), ..command };
+        OwnedCommand::from(same).with(&wire::batch::MovementId { id })
     }
 
     fn limits(&mut self, d: &mut Draw) -> OwnedCommand {

@@ -105,6 +105,12 @@ fn an_instruction_counts_in_one_cluster_and_operators_change_without_a_restart()
     let file = hand_over("second");
     assert!(ben.fails(for_rehearsal, &["approve", &file]).contains("no [[operator]] \"ben\""));
     dora.succeeds(for_rehearsal, &["approve", &file]);
+    let auditor = rehearsal.operator(1, &dora.token());
+    wait::until("the audit trail has both changes", || {
+        let trail = auditor.get("/admin/v1/audit?operator=configuration").body.to_string();
+        trail.contains("add or change operator dora, with the permissions [market, money,")
+            && trail.contains("remove operator ben")
+    });
 }
 
 #[test]
@@ -254,4 +260,34 @@ fn an_approval_waits_at_every_web_node_and_the_audit_trail_names_both_operators(
         let by_both = |entry: &&Value| entry["operator"] == "anna" && entry["approver"] == "ben";
         list(&trail, "entries").iter().filter(by_both).count() == 3
     });
+}
+
+#[test]
+fn a_script_sets_bands_keeps_a_halt_repeats_a_deposit_of_shares_and_reads_why_it_was_rejected() {
+    let venue = Venue::start("");
+    let operator = venue.operator(1, "anna");
+    venue.done("trust", json!({}));
+    let customer = venue.customer(1, &venue.create("users:1", &[("USD", "100000")]).1);
+    let place = |order| post(&customer, "/v1/order", &order);
+    venue.done("instruments/bands", json!({ "symbol": "AMZN", "low": "100", "high": "300", "collar": "0" }));
+    assert_eq!(place(order("AMZN", "buy", "1", "99.00")).body["code"], "outsideBands");
+
+    let shares = |kind, id, amount| {
+        let movement =
+            json!({ "type": kind, "account": "users:1", "asset": "AMZN", "amount": amount, "id": id });
+        instruct(&operator, "movements", movement)
+    };
+    (0..2).for_each(|_| assert_eq!(shares("deposit", "gift", "5").status, 200));
+    assert_eq!(shares("deposit", "gift", "6").body["reason"], "idReused");
+    assert_eq!(shares("withdrawal", "all", "6").body["reason"], "insufficientShares");
+
+    let seller = venue.customer(1, &venue.create("users:2", &[("USD", "100000")]).1);
+    assert_eq!(post(&seller, "/v1/order", &order("AMZN", "buy", "1", "200.00")).status, 201);
+    assert_eq!(place(order("AMZN", "sell", "1", "200.00")).body["filledQuantity"], "1");
+    let take_profit = json!({ "symbol": "AMZN", "side": "sell", "quantity": "1", "orderType": "stop", "stopPrice": "250.00" });
+    assert_eq!(place(take_profit).body["code"], "stopPriceReached");
+
+    venue.done("instruments/phase", json!({ "symbol": "AMZN", "phase": "halted" }));
+    instruct(&operator, "instruments/phase", json!({ "phase": "continuous", "keepHalts": true }));
+    assert_eq!(place(order("AMZN", "buy", "1", "200.00")).body["code"], "tradingPhase");
 }

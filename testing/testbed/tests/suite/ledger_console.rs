@@ -61,11 +61,12 @@ fn deposits_are_executed_once_and_amounts_keep_18_decimals() {
     }
     let withdrawn = run(&["withdraw", "2", "12.5", "USD", "--id", "wire-17"]).unwrap();
     assert!(withdrawn.contains("withdraw 12.500000 USD from account 2, id \"wire-17\""), "{withdrawn}");
+    let deposit_shares = || run(&["deposit", "bob", "1", "AMZN", "--id", "shares"]).unwrap();
+    assert!(deposit_shares().contains("shares moved") && !deposit_shares().contains("shares moved"));
     for (words, expected) in [
         (&["deposit", "carol", "1", "USD"][..], "unknown account"),
         (&["deposit", "bob", "0.0000000000000000001", "ETH"], "at most 18 decimals"),
-        (&["deposit", "bob", "1", "AMZN"], "only trading accounts have shares"),
-        (&["deposit", "2", "1", "AMZN", "--id", "shares"], "--id is for money only"),
+        (&["deposit", "bob", "2", "AMZN", "--id", "shares"], "Choose another --id"),
         (&["move-account", "bob", "paris"], "move account: the named account by \"to-paris\""),
         (&["ledger-rights", "99", "--credit"], "the exchange rejects it"),
     ] {

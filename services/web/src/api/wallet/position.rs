@@ -189,6 +189,12 @@ pub(crate) async fn catch_up(app: &App, trader: Trader) -> Result<(), Problem> {
     }
 }
 
+/// Calls [`catch_up`], unless the rules are too old to have a request without effect.
+pub(crate) async fn catch_up_if_possible(app: &App, trader: Trader) -> Result<(), Problem> {
+    // Box the rare case, or its state would enlarge the future of every order.
+    if app.state().has_rules_6() { Box::pin(catch_up(app, trader)).await } else { Ok(()) }
+}
+
 /// Sends a request that the engine always rejects, and returns the rejection's event number. Its id is from a
 /// reserved range, so it cannot collide with a client's.
 async fn probe(app: &App, trader: Trader) -> Result<Outbound, Problem> {

@@ -6,8 +6,8 @@ use super::answers::{
 use super::holds::{HoldsPage, Paging};
 use super::lookup::find_with_position;
 use super::position::{
-    Freshness, catch_up, check_not_lost, history_of, read_history, wait_for_position, wait_for_time,
-    with_position,
+    Freshness, catch_up, catch_up_if_possible, check_not_lost, history_of, read_history, wait_for_position,
+    wait_for_time, with_position,
 };
 use super::{find_own_account, owner_of, problems, requests};
 use crate::api::fields::{Fields, Time};
@@ -90,6 +90,13 @@ fn own_account(state: &ExchangeState, trader: Trader, name: &str) -> Result<Acco
     let is_custodian = state.wallet.custodians.contains(&owner_of(state, trader));
     let any = state.wallet.find(&state.ledger, name).filter(|_| is_custodian);
     any.map_or_else(|| find_own_account(state, trader, name), Ok)
+}
+
+/// Catches up with the log if this account is unknown, because another web node may just have opened
+/// it.
+async fn catch_up_for(app: &App, trader: Trader, name: Option<&String>) -> Result<(), Problem> {
+    let is_unknown = name.is_some_and(|name| own_account(&app.state(), trader, name).is_err());
+    if is_unknown { catch_up_if_possible(app, trader).await } else { Ok(()) }
 }
 
 /// Lists the accounts of this key's owner.
@@ -210,6 +217,7 @@ pub(in crate::api) async fn account(
     let (moment, freshness) = (Moment::read(&mut fields)?, Freshness::read(&mut fields)?);
     fields.finish()?;
     freshness.wait(&app, trader).await?;
+    catch_up_for(&app, trader, Some(&name)).await?;
     if let Some(moment) = moment {
         moment.wait(&app, trader).await?;
     }
@@ -273,6 +281,7 @@ pub(in crate::api) async fn history(
     let freshness = Freshness::read(&mut fields)?;
     fields.finish()?;
     freshness.wait(&app, trader).await?;
+    catch_up_for(&app, trader, Some(&name)).await?;
     let (past, moved_to, position) = {
         let state = app.state();
         let account = own_account(&state, trader, &name)?;
@@ -340,6 +349,7 @@ pub(in crate::api) async fn postings(
     let read_in = read_history(&mut fields)?;
     fields.finish()?;
     freshness.wait(&app, trader).await?;
+    catch_up_for(&app, trader, name.as_ref()).await?;
     check_not_lost(&app, trader, after.0, read_in).await?;
     let (statement, index, account, position, history) = {
         let state = app.state();
@@ -441,6 +451,8 @@ pub(in crate::api) async fn holds(
     let freshness = Freshness::read(&mut fields)?;
     fields.finish()?;
     freshness.wait(&app, trader).await?;
+    catch_up_for(&app, trader, name.as_ref()).await?;
+    catch_up_for(&app, trader, payee.as_ref()).await?;
     let (page, reader) = {
         let state = app.state();
         let find = |name: Option<String>| name.map(|name| own_account(&state, trader, &name)).transpose();

@@ -171,6 +171,10 @@ def typescript_types(document):
         yield "}"
 
 
+# Released TypeScript programs pass their options as the first argument of these calls, so later parameters share that argument.
+RELEASED_WITHOUT_PARAMETERS = {"listInstruments"}
+
+
 def typescript_calls(document):
     def named(schema):
         return re.sub(rf'(?<!")\b({"|".join(document.names)})\b', r"api.\1", type_of(schema, TYPESCRIPT))
@@ -182,14 +186,15 @@ def typescript_calls(document):
         arguments += [f"body{'' if call.needs_body else '?'}: {named(call.body)}"] if call.body else []
         optional = [f"{it['name']}?: {named(it['schema'])}" for it in call.query if not it.get("required")]
         optional += ["idempotencyKey?: string"] * len(call.has_key)
-        arguments += [f"parameters: {{ {'; '.join(optional)} }} = {{}}"] if optional else []
-        arguments += ["options?: CallOptions"]
+        is_merged = call.name in RELEASED_WITHOUT_PARAMETERS
+        arguments += [f"parameters: {'CallOptions & ' * is_merged}{{ {'; '.join(optional)} }} = {{}}"] if optional else []
+        arguments += ["options?: CallOptions"] * (not is_merged)
         path = re.sub(r"\{(\w+)\}", r"${encodeURIComponent(\1)}", call.path)
         query = [it["name"] if it.get("required") else f"{it['name']}: parameters.{it['name']}" for it in call.query]
         given = [f"name: '{call.name}', method: '{call.method}', path: `{path}`"] + [f"query: {{ {', '.join(query)} }}"] * bool(query)
         given += ["body"] * bool(call.body) + ["takesKey: true, key: parameters.idempotencyKey"] * len(call.has_key)
         yield f"  /** {call.summary} */\n  {call.name}({', '.join(arguments)}): Promise<{named(call.result)}> {{"
-        yield f"    return this.call({{ {', '.join(given)} }}, options);\n  }}"
+        yield f"    return this.call({{ {', '.join(given)} }}, {'parameters' if is_merged else 'options'});\n  }}"
     yield "}"
 
 

@@ -21,6 +21,7 @@ class ApiError(Exception):
 
 
 CallReason: TypeAlias = 'Literal["volatilityInterruption", "randomEnd", "priceExtension", "marketOrderExtension"]'
+CancelReason: TypeAlias = 'Literal["requested", "immediateRemainder", "noLiquidity", "fillOrKill", "minimumQuantity", "selfTrade", "expired", "auctionRemainder", "massCancel", "operator", "participantStopped", "clientGone"]'
 Code: TypeAlias = 'Literal["malformedRequest", "missingField", "repeatedField", "unknownField", "invalidField", "invalidTime", "notFound", "methodNotAllowed", "requestTimeout", "bodyTooLarge", "headTooLarge", "unauthorized", "tooManyRequests", "requestInProgress", "idempotencyKeyReused", "tradingDayEnded", "notCurrent", "exchangeUnreachable", "exchangeBusy", "outcomeUnknown", "historyUnavailable", "historyRemoved", "historyLost", "nothingToDo", "unknownSymbol", "unknownOrder", "orderFinished", "orderChanged", "unsupportedOrder", "tradingPhase", "zeroQuantity", "offLot", "quantityTooLarge", "quantityBelowFilled", "priceNotPositive", "offTick", "priceTooLarge", "outsideBands", "outsideCollar", "wouldMatch", "invalidStopPrice", "stopPriceReached", "invalidDisplayQuantity", "insufficientFunds", "insufficientShares", "orderQuantityLimit", "orderValueLimit", "positionLimit", "dayVolumeLimit", "openOrdersLimit", "notPermitted", "notVerified", "tradingStopped", "unknownAccount", "accountExists", "accountStatus", "accountMoved", "unknownCurrency", "unknownCluster", "tooManyDecimals", "unbalanced", "unknownTransfer", "holdFinished", "transactionIdReused", "accountInUse", "maxBalanceExceeded", "creditNotPermitted", "statusSetByOperator", "transitAccount", "reservedName", "linkChanged", "invalidGroup", "groupFailed", "notReversible", "alreadyReversed", "rejected"]'
 Format: TypeAlias = 'Literal["json", "csv"]'
 Lasting: TypeAlias = 'Literal["day", "goodTillCancel", "immediateOrCancel", "fillOrKill", "goodTillDate", "atTheOpen", "atTheClose"]'
@@ -913,6 +914,7 @@ class Order(TypedDict):
     account: NotRequired[str | None]
     # The average fill price. Null if nothing is filled.
     averagePrice: NotRequired[str | None]
+    cancelReason: NotRequired[CancelReason | None]
     # The client order id: the Idempotency-Key or `clientOrderId` sent with the order.
     clientOrderId: str
     # When the order was accepted, in Unix milliseconds.
@@ -1405,17 +1407,17 @@ class Client:
         """Lists candles, of any day."""
         return self._call("GET", "/v1/marketdata/candles", {"symbol": symbol, "resolution": resolution, "startTime": start_time, "endTime": end_time, "after": after, "limit": limit})
 
-    def list_instruments(self) -> Listings:
+    def list_instruments(self, *, include_delisted: bool | None = None) -> Listings:
         """Lists the instruments."""
-        return self._call("GET", "/v1/marketdata/instruments")
+        return self._call("GET", "/v1/marketdata/instruments", {"includeDelisted": include_delisted})
 
     def get_book(self, symbol: str, *, depth: int | None = None) -> Book:
         """Shows an order book, aggregated by price level."""
         return self._call("GET", "/v1/marketdata/orderBook/L2", {"symbol": symbol, "depth": depth})
 
-    def list_tickers(self, *, symbol: str | None = None) -> Tickers:
+    def list_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None) -> Tickers:
         """Gives the last price, the best bid and ask, and the statistics of 24 hours."""
-        return self._call("GET", "/v1/marketdata/ticker", {"symbol": symbol})
+        return self._call("GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted})
 
     def list_trades(self, symbol: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Trades:
         """Lists trades, of any day."""

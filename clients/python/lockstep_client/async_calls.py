@@ -65,17 +65,17 @@ class AsyncCalls(AsyncTransport):
         """Lists candles, of any day."""
         return cast("Candles", await self._call("listCandles", "GET", "/v1/marketdata/candles", {"symbol": symbol, "resolution": resolution, "startTime": start_time, "endTime": end_time, "after": after, "limit": limit}))
 
-    async def list_instruments(self) -> Listings:
+    async def list_instruments(self, *, include_delisted: bool | None = None) -> Listings:
         """Lists the instruments."""
-        return cast("Listings", await self._call("listInstruments", "GET", "/v1/marketdata/instruments"))
+        return cast("Listings", await self._call("listInstruments", "GET", "/v1/marketdata/instruments", {"includeDelisted": include_delisted}))
 
     async def get_book(self, symbol: str, *, depth: int | None = None) -> Book:
         """Shows an order book, aggregated by price level."""
         return cast("Book", await self._call("getBook", "GET", "/v1/marketdata/orderBook/L2", {"symbol": symbol, "depth": depth}))
 
-    async def list_tickers(self, *, symbol: str | None = None) -> Tickers:
+    async def list_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None) -> Tickers:
         """Gives the last price, the best bid and ask, and the statistics of 24 hours."""
-        return cast("Tickers", await self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol}))
+        return cast("Tickers", await self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted}))
 
     async def list_trades(self, symbol: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Trades:
         """Lists trades, of any day."""

@@ -65,17 +65,17 @@ class Calls(Transport):
         """Lists candles, of any day."""
         return cast("Candles", self._call("listCandles", "GET", "/v1/marketdata/candles", {"symbol": symbol, "resolution": resolution, "startTime": start_time, "endTime": end_time, "after": after, "limit": limit}))
 
-    def list_instruments(self) -> Listings:
+    def list_instruments(self, *, include_delisted: bool | None = None) -> Listings:
         """Lists the instruments."""
-        return cast("Listings", self._call("listInstruments", "GET", "/v1/marketdata/instruments"))
+        return cast("Listings", self._call("listInstruments", "GET", "/v1/marketdata/instruments", {"includeDelisted": include_delisted}))
 
     def get_book(self, symbol: str, *, depth: int | None = None) -> Book:
         """Shows an order book, aggregated by price level."""
         return cast("Book", self._call("getBook", "GET", "/v1/marketdata/orderBook/L2", {"symbol": symbol, "depth": depth}))
 
-    def list_tickers(self, *, symbol: str | None = None) -> Tickers:
+    def list_tickers(self, *, symbol: str | None = None, include_delisted: bool | None = None) -> Tickers:
         """Gives the last price, the best bid and ask, and the statistics of 24 hours."""
-        return cast("Tickers", self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol}))
+        return cast("Tickers", self._call("listTickers", "GET", "/v1/marketdata/ticker", {"symbol": symbol, "includeDelisted": include_delisted}))
 
     def list_trades(self, symbol: str, *, start_time: Time | None = None, end_time: Time | None = None, limit: int | None = None, before: str | None = None, after: str | None = None) -> Trades:
         """Lists trades, of any day."""

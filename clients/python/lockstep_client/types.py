@@ -185,6 +185,9 @@ class CancelOf(TypedDict):
     idempotencyKey: NotRequired[str | None]  #: The request's idempotency key.
 
 
+CancelReason: TypeAlias = 'Literal["requested", "immediateRemainder", "noLiquidity", "fillOrKill", "minimumQuantity", "selfTrade", "expired", "auctionRemainder", "massCancel", "operator", "participantStopped", "clientGone"]'
+
+
 class CancelledAll(TypedDict):
     """How many orders were cancelled."""
 
@@ -576,6 +579,7 @@ class Order(TypedDict):
 
     account: NotRequired[str | None]  #: The trading account's name or number.
     averagePrice: NotRequired[Decimal | None]  #: The average fill price. Null if nothing is filled.
+    cancelReason: NotRequired[CancelReason | None]
     clientOrderId: str  #: The client order id: the Idempotency-Key or `clientOrderId` sent with the order.
     creationTime: int  #: When the order was accepted, in Unix milliseconds.
     expireTime: NotRequired[int | None]  #: When a `goodTillDate` order expires, in Unix milliseconds.

@@ -54,16 +54,16 @@ export class Calls extends Transport {
     return this.call({ name: 'listCandles', method: 'GET', path: `/v1/marketdata/candles`, query: { symbol, resolution, startTime: parameters.startTime, endTime: parameters.endTime, after: parameters.after, limit: parameters.limit } }, options);
   }
   /** Lists the instruments. */
-  listInstruments(options?: CallOptions): Promise<api.Listings> {
-    return this.call({ name: 'listInstruments', method: 'GET', path: `/v1/marketdata/instruments` }, options);
+  listInstruments(parameters: CallOptions & { includeDelisted?: boolean } = {}): Promise<api.Listings> {
+    return this.call({ name: 'listInstruments', method: 'GET', path: `/v1/marketdata/instruments`, query: { includeDelisted: parameters.includeDelisted } }, parameters);
   }
   /** Shows an order book, aggregated by price level. */
   getBook(symbol: string, parameters: { depth?: number } = {}, options?: CallOptions): Promise<api.Book> {
     return this.call({ name: 'getBook', method: 'GET', path: `/v1/marketdata/orderBook/L2`, query: { symbol, depth: parameters.depth } }, options);
   }
   /** Gives the last price, the best bid and ask, and the statistics of 24 hours. */
-  listTickers(parameters: { symbol?: string } = {}, options?: CallOptions): Promise<api.Tickers> {
-    return this.call({ name: 'listTickers', method: 'GET', path: `/v1/marketdata/ticker`, query: { symbol: parameters.symbol } }, options);
+  listTickers(parameters: { symbol?: string; includeDelisted?: boolean } = {}, options?: CallOptions): Promise<api.Tickers> {
+    return this.call({ name: 'listTickers', method: 'GET', path: `/v1/marketdata/ticker`, query: { symbol: parameters.symbol, includeDelisted: parameters.includeDelisted } }, options);
   }
   /** Lists trades, of any day. */
   listTrades(symbol: string, parameters: { startTime?: api.Time; endTime?: api.Time; limit?: number; before?: string; after?: string } = {}, options?: CallOptions): Promise<api.Trades> {

@@ -213,6 +213,9 @@ export interface CancelOf {
   idempotencyKey?: string | null;
 }
 
+/** Why an order was cancelled or has expired. */
+export type CancelReason = "requested" | "immediateRemainder" | "noLiquidity" | "fillOrKill" | "minimumQuantity" | "selfTrade" | "expired" | "auctionRemainder" | "massCancel" | "operator" | "participantStopped" | "clientGone";
+
 /** How many orders were cancelled. */
 export interface CancelledAll {
   /** The number of cancelled orders. */
@@ -720,6 +723,7 @@ export interface Order {
   account?: string | null;
   /** The average fill price. Null if nothing is filled. */
   averagePrice?: Decimal | null;
+  cancelReason?: CancelReason | null;
   /** The client order id: the Idempotency-Key or `clientOrderId` sent with the order. */
   clientOrderId: string;
   /** When the order was accepted, in Unix milliseconds. */

@@ -55,9 +55,17 @@ pub struct ScheduledStep {
 pub struct TradingCalendar {
     zone: Zone,
     weekdays: Weekdays,
-    hours: TradingHours,
+    hours: DailyHours,
     holidays: BTreeSet<Date>,
     special_days: BTreeMap<Date, TradingHours>,
+}
+
+/// The schedule of an ordinary day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DailyHours {
+    Limited(TradingHours),
+    /// The exchange never closes, and its trading day ends at this time.
+    AroundTheClock(Time),
 }
 
 /// The time span that belongs to one date in the market's calendar. Every date has one, even a weekend or
@@ -160,7 +168,22 @@ impl TradingCalendar {
         if last - first > DAY_SECONDS {
             return Err(HoursError::TooLong);
         }
-        Ok(Self { zone, weekdays, hours, holidays, special_days })
+        Ok(Self { zone, weekdays, hours: DailyHours::Limited(hours), holidays, special_days })
+    }
+
+    /// Creates a calendar for an exchange that never closes. Its only step ends each trading day at
+    /// `end_of_day`. A day takes its date from its last instant.
+    #[must_use]
+    pub fn around_the_clock(zone: Zone, end_of_day: Time) -> Self {
+        let (hours, holidays, special_days) =
+            (DailyHours::AroundTheClock(end_of_day), BTreeSet::new(), BTreeMap::new());
+        Self { zone, weekdays: Weekdays::ALL, hours, holidays, special_days }
+    }
+
+    /// Whether the calendar only ends the trading days, and changes no phase.
+    #[must_use]
+    pub fn never_closes(&self) -> bool {
+        matches!(self.hours, DailyHours::AroundTheClock(_))
     }
 
     /// The time zone of the trading hours.
@@ -182,7 +205,12 @@ impl TradingCalendar {
         if !self.is_trading_day(date) {
             return Vec::new();
         }
-        let hours = self.special_days.get(&date).unwrap_or(&self.hours);
+        let hours = match &self.hours {
+            DailyHours::Limited(ordinary) => self.special_days.get(&date).unwrap_or(ordinary),
+            DailyHours::AroundTheClock(_) => {
+                return vec![ScheduledStep { at: self.end_of(date), step: CalendarStep::EndDay }];
+            }
+        };
         let mut last = Nanos(0);
         let steps = hours.steps().into_iter().map(|(seconds, step)| {
             let local = self.zone.instant(
@@ -213,6 +241,9 @@ impl TradingCalendar {
     /// The phase of the exchange at this time, unless an operator has set another one.
     #[must_use]
     pub fn phase(&self, now: Nanos) -> Phase {
+        if self.never_closes() {
+            return Phase::Continuous;
+        }
         let today = self.zone.date(now);
         let dates = (-SEARCHED_DAYS..=1).rev().map(|days| later(today, days));
         let mut steps = dates.flat_map(|date| self.steps_of(date).into_iter().rev());
@@ -241,6 +272,7 @@ impl TradingCalendar {
         // Keep the step before `EndDay` too, because it closes all instruments, as `EndDay` requires.
         let (end, rest) = match ended {
             None => (&missed[..0], &missed[..]),
+            Some(at) if self.never_closes() => (&missed[at..], &missed[..0]),
             Some(at) => (&missed[at.saturating_sub(1)..=at], &missed[at + 1..]),
         };
         let mut due = end.to_vec();
@@ -283,9 +315,13 @@ impl TradingCalendar {
     }
 
     /// The exclusive end of a trading day, when good-till-date orders for that date expire. This is midnight
-    /// or just after the day's last step, whichever is later, but no later than the next day's first step.
+    /// or just after the day's last step, whichever is later, but no later than the next day's first step. If
+    /// the exchange never closes, it is the configured end of the day.
     #[must_use]
     pub fn end_of(&self, date: Date) -> Nanos {
+        if let DailyHours::AroundTheClock(end) = self.hours {
+            return self.zone.instant(later(date, i32::from(end == Time::midnight())), end);
+        }
         let midnight = self.zone.instant(later(date, 1), Time::midnight());
         let ended = self.steps_of(date).last().map_or(Nanos(0), |last| Nanos(last.at.0 + 1));
         // The next trading day may start before midnight, which cuts this one short.

@@ -5,8 +5,8 @@ use sbe::details::{DetailedOrder, DetailedReplace, OrderDetails};
 use sbe::ledger::{HoldEnded, LedgerResult};
 use sbe::markets::{Markets, MarketsRequest, PhaseChange};
 use sbe::orders::{
-    CancelOrder, DatedRequest, ExecutionReport, MassCancel, MassCancelReport, NewOrder, OpenOrdersRequest,
-    OrderStatusRequest, ReplaceOrder, RequestRejected,
+    CancelOrder, DatedRequest, ExecutionReport, IdempotentMassCancel, MassCancel, MassCancelReport, NewOrder,
+    OpenOrdersRequest, OrderStatusRequest, ReplaceOrder, RequestRejected,
 };
 use sbe::quotes::{MassQuote, ProtectionNotice, QuoteProtection, QuoteReport};
 use sbe::session::{ReferenceData, ReferenceDataRequest, RejectCode};
@@ -72,6 +72,7 @@ requests!(
     CancelOrder,
     ReplaceOrder,
     MassCancel,
+    IdempotentMassCancel,
     MassQuote,
     OrderStatusRequest,
     OpenOrdersRequest,

@@ -7,10 +7,11 @@
 use crate::calendar_steps::CalendarSteps;
 use crate::defined::{Defined, encode};
 use app::{Agenda, Logged, OwnCommand, Takeover};
-use calendar::{CalendarStep, ScheduledStep};
+use calendar::{CalendarStep, ScheduledStep, TradingCalendar};
 use node::configuration::Entry;
 use node::{Configuration, FoundingCommand};
 use std::collections::VecDeque;
+use wire::attachment::KeepPhases;
 use wire::command::{EndDay, NameSession, OperatorAction, Phase, SetPhase};
 use wire::{CommandKind, InstrumentId, Nanos, OperatorName, ReasonText, Rules};
 
@@ -88,7 +89,7 @@ impl Agenda for ExchangeAgenda {
             }
             CalendarStep::EndDay => {
                 tracing::info!(scheduled, next, "the calendar ends the trading day");
-                OwnCommand::of(&EndDay { act })
+                self.end_day(act)
             }
         };
         Some((at, command))
@@ -133,13 +134,29 @@ impl ExchangeAgenda {
         }
     }
 
+    /// Builds the command with which the calendar ends a trading day.
+    fn end_day(&self, act: OperatorAction) -> OwnCommand {
+        let mut command = OwnCommand::of(&EndDay { act });
+        if self.configuration.calendar.as_ref().is_some_and(TradingCalendar::never_closes) {
+            if self.rules.ends_days_while_open() {
+                command.attachments.add(&KeepPhases(1));
+            } else {
+                tracing::warn!(
+                    "the day cannot end while instruments are open before rules version 9 is active: lockstep rules 9"
+                );
+            }
+        }
+        command
+    }
+
     /// Builds the command for a configuration entry, adapted to the trading phase at `time` and the active
     /// rules.
     fn definition(&self, time: Nanos, mut founding: FoundingCommand) -> OwnCommand {
         let mut attachments = self.configuration.founding_attachments(&founding);
         if let FoundingCommand::Instrument(body) = &mut founding {
-            // With a calendar, a new instrument starts in the currently scheduled phase.
+            // With trading hours, a new instrument starts in the currently scheduled phase.
             if let Some(calendar) = &self.configuration.calendar
+                && !calendar.never_closes()
                 && matches!(body.terms.phase, Phase::Closed | Phase::Continuous)
             {
                 body.terms.phase = calendar.phase(time);

@@ -21,6 +21,7 @@ use crate::orders::echoes::{Echoes, StringSource};
 use crate::orders::eviction;
 use crate::orders::expiry::{Expiries, Expiry, Timer};
 use crate::orders::open_orders::{OpenOrders, OrderRecord};
+use crate::orders::recent_mass_cancels::RecentMassCancels;
 use crate::orders::trades::Trades;
 use crate::orders::{Addressee, LadderKind, Order, SessionOrders};
 use crate::quotes::protection::Protections;
@@ -79,6 +80,7 @@ pub struct Exchange {
     /// version 3 one slot stays free per open order. Since version 3, old ClOrdIDs are evicted instead, which
     /// guarantees a free slot for the next command.
     pub(crate) cl_ord_ids: ClOrdIdIndex,
+    pub(crate) mass_cancels: RecentMassCancels,
     pub(crate) expiries: Expiries,
     pub(crate) trades: Trades,
     pub(crate) echoes: Echoes,
@@ -205,6 +207,7 @@ impl Exchange {
             orders: OpenOrders::new(room),
             session_orders: SessionOrders::new(&limits),
             cl_ord_ids: ClOrdIdIndex::new(limits.names, eviction::reserve(limits.most_open_orders())),
+            mass_cancels: RecentMassCancels::default(),
             expiries: Expiries::new(limits.resting_orders, MAX_RESTING_ORDERS),
             trades: Trades::new(limits.trades),
             echoes: Echoes::default(),
@@ -439,6 +442,7 @@ impl Exchange {
                 self.move_index_entries();
             }
             self.end_due(context);
+            self.free_noted_holdings();
             self.evict_cl_ord_ids();
         }
         if self.rules.has_attachments() {
@@ -493,7 +497,11 @@ impl Exchange {
             Command::Tick(_) | Command::EpochOpen(_) | Command::Snapshot(_) | Command::Quarantine(_) => {}
             Command::SessionLogon(command) => self.log_on(command, context),
             Command::SessionLogout(command) => self.log_out(command, context),
-            Command::SessionMark(command) => self.sessions.mark(command, context.sender),
+            Command::SessionMark(command) => {
+                let confirmed =
+                    context.attachments.value().filter(|_| self.rules.repeats_unconfirmed_reports());
+                self.sessions.mark(command, confirmed, context.sender);
+            }
             Command::GatewayOpen(_) => {
                 let Owner { gateway, incarnation } = context.sender;
                 context.events.announce(&GatewayOpened { gateway, reserved: [0; 2], incarnation });
@@ -535,6 +543,9 @@ impl Exchange {
                 if self.rules.isolates_customers() && !before.isolates_customers() {
                     self.find_customers(context);
                     self.instruments.numbers().for_each(|id| self.watch_market_buys(id));
+                }
+                if self.rules.frees_holdings_at_once() {
+                    self.free_unused_holdings();
                 }
             }
             Command::DefineInstrument(command) => self.define_instrument(command, context),
@@ -699,6 +710,7 @@ impl StateMachine for Exchange {
             }
             _ => self.execute(input, extension, attachments, events, Upkeep::Due),
         }
+        self.free_noted_holdings();
         crate::audit::after_command(self, input);
     }
 
@@ -764,6 +776,7 @@ impl StateMachine for Exchange {
         }
         self.attribute_command(AnyCommand::Extra(command), context);
         self.check_changed_calls(context);
+        self.free_noted_holdings();
     }
 
     fn skip_extra(

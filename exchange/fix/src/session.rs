@@ -122,6 +122,7 @@ impl<O: Outbox> Session<O> {
                 last_sent_at: Nanos(0),
                 last_received_at: Nanos(0),
                 test_request_sent_at: None,
+                read_below: 0,
                 gap: Gap::default(),
                 outbox,
                 takeover_next_in: 0,
@@ -192,6 +193,7 @@ impl<O: Outbox> Session<O> {
         self.resume(next_in, next_out);
         self.core.takeover_next_in = next_in;
         self.core.outbox.clear();
+        self.core.read_below = 0;
         self.core.first_own_seq = next_out;
     }
 
@@ -404,6 +406,20 @@ impl<O: Outbox> Session<O> {
         if self.core.state == State::Active && self.core.test_request_sent_at.is_none() {
             self.core.send_test_request();
         }
+    }
+
+    /// Asks the peer to confirm that it has read all messages so far, if the session is logged on. This sends
+    /// a TestRequest(1), and the peer's answer raises [`Session::read_below`]. A missing answer is no error.
+    pub fn request_receipt(&mut self, now: Nanos) {
+        self.set_now(now);
+        if self.core.state == State::Active {
+            self.core.request_receipt();
+        }
+    }
+
+    /// The peer is known to have read our messages with a MsgSeqNum(34) below this one.
+    pub fn read_below(&self) -> u64 {
+        self.core.read_below
     }
 
     /// Rejects the application message that was just polled with a session-level Reject(3). Returns false if

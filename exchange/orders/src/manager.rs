@@ -15,7 +15,8 @@ use crate::{
 use wire::event::{EventHeader, Filled, OrderView, Replaced, TradeSide};
 use wire::terms::{EngineLimit, Phase};
 use wire::{
-    ClOrdId, Event, EventData, EventExtension, InstrumentId, OrderId, Outbound, ReportSeq, SessionId, TradeId,
+    AttachmentKind, ClOrdId, Event, EventData, EventExtension, InstrumentId, OrderId, Outbound, ReportSeq,
+    SessionId, TradeId,
 };
 
 /// Tracks the state of orders, executions and instruments by applying the event stream. The crate's
@@ -199,7 +200,9 @@ impl OrderManager {
             }
             EventData::DayEnded(_) => {
                 self.orders.forget_done();
-                self.executions.end_day();
+                if event.attachments().get(AttachmentKind::KeepPhases).is_none() {
+                    self.executions.end_day();
+                }
                 Ok(Outcome::DayEnded)
             }
             EventData::LimitRaised(body) => {

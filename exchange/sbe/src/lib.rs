@@ -53,6 +53,7 @@ record::families! {
         orders::CancelOrder,
         orders::ReplaceOrder,
         orders::MassCancel,
+        orders::IdempotentMassCancel,
         orders::DatedRequest,
         orders::OrderStatusRequest,
         orders::OpenOrdersRequest,

@@ -148,6 +148,17 @@ records! {
         request_id: Text,
     }
 
+    /// A mass cancel that is safe to retry. A repetition cancels nothing and gets the first answer, as long as
+    /// it is among the owner's last 64 such requests of the trading day. Since rules version 9.
+    IdempotentMassCancel = 26 {
+        /// The instrument whose orders are cancelled; 0 for all of the session's orders.
+        instrument: InstrumentId,
+        /// The API key or session whose request it is; 0 for the own session.
+        on_behalf_of: SessionId,
+        /// The idempotency key. Using it for another instrument is rejected with DuplicateClOrdId.
+        request_id: Text,
+    }
+
     /// A request that may be a retry. Client order ids expire with the trading day, so the engine rejects it
     /// with IdUnchecked if a day has ended since its first attempt.
     DatedRequest = 25 {

@@ -2,8 +2,11 @@
 //! are gone.
 
 use crate::harness::{Harness, HarnessConfig};
+use crate::message::FixMessage;
 use crate::poss_dup::end_day;
 use crate::session_days::with_daily_reset;
+use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
 use wire::{EventKind, SessionId};
 
 /// The fills of one sale.
@@ -150,4 +153,67 @@ fn after_a_reset_only_reports_that_had_one_of_the_new_numbers_are_resent() {
     assert_has_fills(&harness, 0);
     let resent = harness.take_messages(0).into_iter().filter(|message| message.has("150=F"));
     assert_eq!(resent.count(), 1);
+}
+
+/// QuickFIX takes a Logout or a Reject for its next expected message, whatever its MsgSeqNum. If one of them
+/// overtook a resend, QuickFIX would never ask for the report that has the expected number.
+#[test]
+fn no_session_message_that_interrupts_a_resend_hides_a_fill() {
+    let interruptions: [fn(&mut Harness); 8] = [
+        |harness| harness.send(0, "1", "112=ping"),
+        |harness| harness.send(0, "0", ""),
+        |harness| harness.send(0, "2", "7=2|16=0"),
+        // The gateway answers these two with a Reject.
+        |harness| harness.send(0, "1", ""),
+        |harness| harness.send(0, "A", "98=0|108=30"),
+        |harness| harness.log_out(0),
+        |harness| harness.exceed_send_buffer(0),
+        |harness| harness.shut_down(0),
+    ];
+    for seed in 0..3 * interruptions.len() {
+        let mut random = SmallRng::seed_from_u64(seed as u64);
+        let mut harness = two_gateways();
+        harness.stop_reading(0);
+        sell(&mut harness, 0..random.random_range(3..7));
+        reconnect(&mut harness, 0);
+        let connection = harness.connection_of(0);
+        for _ in 0..1_000 {
+            harness.run_steps(usize::from(!harness.is_logged_on(0)));
+        }
+        harness.block_sending(0, true);
+        harness.run_steps(random.random_range(0..8));
+        interruptions[seed % interruptions.len()](&mut harness);
+        harness.run_steps(random.random_range(1..8));
+        if harness.is_connected(0) {
+            harness.block_sending(0, false);
+        }
+        harness.run_seconds(3);
+        let written = harness.messages_on(connection);
+        let last_resent = written.iter().rposition(|message| message.has("43=Y|150=F")).unwrap_or(0);
+        let overtakes =
+            |message: &&FixMessage| (message.has("35=5") || message.has("35=3")) && !message.has("43=Y");
+        assert_eq!(
+            written[..last_resent].iter().find(overtakes).map(ToString::to_string),
+            None,
+            "seed {seed}"
+        );
+        let all = harness
+            .events()
+            .filter(|it| {
+                it.header().recipient() == SessionId(1) && it.header().kind == EventKind::Filled as u8
+            })
+            .count();
+        if written.iter().any(|message| message.has("35=5")) {
+            assert_eq!(
+                received(&harness, "150=F", 17).len(),
+                all,
+                "seed {seed}: a Logout follows the whole resend"
+            );
+        }
+        if !harness.is_connected(0) {
+            harness.connect(0, 1);
+        }
+        finish_resend(&mut harness);
+        assert_has_fills(&harness, 0);
+    }
 }

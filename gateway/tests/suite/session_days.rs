@@ -3,6 +3,7 @@
 use crate::exchange::act;
 use crate::harness::{Harness, HarnessConfig};
 use crate::logons::logon;
+use crate::message::FixMessage;
 use crate::poss_dup::end_day;
 use calendar::{ResetPolicy, SessionSchedule};
 use gateway::ConnectionId;
@@ -144,5 +145,37 @@ fn an_operator_resets_the_numbers_of_a_session_and_its_client_is_logged_out() {
         assert!(messages[0].has(expected), "{messages:?}");
         harness.break_connection(back);
         harness.settle();
+    }
+}
+
+#[test]
+fn reports_that_were_written_but_not_read_are_repeated_after_the_daily_reset() {
+    for (gateway, with_flag) in [(0, false), (1, false), (0, true), (1, true)] {
+        let mut harness = with_daily_reset();
+        harness.log_on([0, 1]);
+        harness.send(0, "D", "11=iceberg|55=ABC|54=1|38=5000|40=2|44=1.00|111=1");
+        harness.order(1, "read", 2, 100, "1.00");
+        harness.run_seconds(2);
+        harness.stop_reading(0);
+        harness.order(1, "unread", 2, 400, "1.00");
+        harness.run_seconds(2);
+        harness.disconnect(0);
+        harness.settle();
+        end_day(&mut harness);
+        harness.begin_client_day(0);
+        if with_flag {
+            harness.connect_with_reset(0, gateway);
+        } else {
+            harness.connect(0, gateway);
+        }
+        harness.run_seconds(1);
+        let fills = |messages: &[FixMessage], fields| messages.iter().filter(|it| it.has(fields)).count();
+        assert_eq!(fills(harness.received(0), "150=F"), 500);
+        let written = harness.messages_on(harness.connection_of(0));
+        assert_eq!(
+            (fills(&written, "150=F"), fills(&written, "150=F|97=Y")),
+            (400, 400),
+            "only the unconfirmed ones"
+        );
     }
 }

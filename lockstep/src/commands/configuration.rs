@@ -16,6 +16,13 @@ use wire::Outbound;
 pub(crate) fn check(configuration: &Configuration) -> anyhow::Result<()> {
     let (file, mut out) = (configuration.path.display(), stdout());
     super::exposure::print(configuration, &mut out)?;
+    if configuration.calendar.is_none() && !configuration.instruments.is_empty() {
+        writeln!(
+            out,
+            "warning: without [calendar] the trading day ends only by `lockstep end-day`, so day orders and limits on the day's volume \
+             last until then. For an exchange that never closes, add: [calendar] zone = \"UTC\""
+        )?;
+    }
     let (log, upto) = definitions(configuration)?;
     let Comparison { contradictions, differences, additions, .. } = configuration.compare(&log);
     if contradictions.is_empty() && differences.is_empty() && additions.is_empty() {

@@ -103,6 +103,8 @@ impl RecordBuilder {
             Outcome::Filled { after, trade, .. } => self.filled(event, &after, trade, out),
             Outcome::Done { after, .. } => self.finish(event, after.order, out),
             Outcome::TradeChanged(trade) => self.changed(event, trade, out)?,
+            // An exchange that never closes can still bust the trades of the day that has ended.
+            Outcome::DayEnded if self.orders.executions().next().is_some() => {}
             Outcome::DayEnded => self.trades.clear(),
             Outcome::Changed { after, .. } => {
                 // An order that was replaced down to its filled quantity is finished.

@@ -25,7 +25,8 @@ impl Persist for ExecutedRequest {
             Self::Placed { order, terms, amount: Some(amount) } => (5_u8, order, (terms, amount)).save(to),
             Self::Changed { order, before, after } => (2_u8, order, (before, after)).save(to),
             Self::Cancelled { order } => (3_u8, order).save(to),
-            Self::CancelledAll { orders } => (4_u8, orders).save(to),
+            Self::CancelledAll { orders, only: None } => (4_u8, orders).save(to),
+            Self::CancelledAll { orders, only: Some(only) } => (6_u8, orders, only).save(to),
         }
     }
 
@@ -35,8 +36,9 @@ impl Persist for ExecutedRequest {
             1 => Self::Placed { order: from.read()?, terms: from.read()?, amount: None },
             2 => Self::Changed { order: from.read()?, before: from.read()?, after: from.read()? },
             3 => Self::Cancelled { order: from.read()? },
-            4 => Self::CancelledAll { orders: from.read()? },
+            4 => Self::CancelledAll { orders: from.read()?, only: None },
             5 => Self::Placed { order: from.read()?, terms: from.read()?, amount: Some(from.read()?) },
+            6 => Self::CancelledAll { orders: from.read()?, only: Some(from.read()?) },
             _ => return Err(wrong),
         })
     }

@@ -164,6 +164,35 @@ named_values!(
     }
 );
 named_values!(
+    /// Why an order was cancelled or has expired.
+    CancelReason of wire::event::CancelReason {
+        /// Its owner cancelled it.
+        Requested = "requested",
+        /// It was immediate-or-cancel, and this is what remained.
+        ImmediateRemainder = "immediateRemainder",
+        /// It was a market order, and found no more counterparties.
+        NoLiquidity = "noLiquidity",
+        /// It was fill-or-kill, and could not be filled completely.
+        FillOrKill = "fillOrKill",
+        /// Its minimum quantity could not be filled on entry.
+        MinimumQuantity = "minimumQuantity",
+        /// It would have matched another order of its participant.
+        SelfTrade = "selfTrade",
+        /// It reached the end of its trading day, or its expiry time.
+        Expired = "expired",
+        /// It was for an auction only, and this is what remained.
+        AuctionRemainder = "auctionRemainder",
+        /// Its owner cancelled all orders.
+        MassCancel = "massCancel",
+        /// An operator cancelled it, or delisted its instrument.
+        Operator = "operator",
+        /// Its participant was stopped.
+        ParticipantStopped = "participantStopped",
+        /// Its client disconnected, or its dead man's switch fired.
+        ClientGone = "clientGone",
+    }
+);
+named_values!(
     /// The phase of trading that an instrument is in.
     Phase of terms::Phase {
         /// Nothing can be entered.
@@ -231,6 +260,9 @@ pub(crate) struct Order {
     pub(crate) average_price: Option<String>,
     /// The order's status.
     pub(crate) status: Status,
+    /// Why the order was cancelled or has expired. Absent for other orders.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) cancel_reason: Option<CancelReason>,
     /// The trading account's name or number.
     pub(crate) account: Option<String>,
 }
@@ -256,6 +288,10 @@ impl Order {
     /// Converts a finished order from the history, applying any later bust or correction.
     pub(crate) fn of_finished(finished: &FinishedOrder, state: &ExchangeState) -> Self {
         Self::new(&state.amendments.order(finished.view), finished.entered_as, finished.since, state)
+    }
+
+    pub(crate) fn lacks_cancel_reason(&self) -> bool {
+        matches!(self.status, Status::Cancelled | Status::Expired) && self.cancel_reason.is_none()
     }
 
     /// An order that is about to be entered.
@@ -291,6 +327,7 @@ impl Order {
             remaining_quantity: decimals.qty_text(view.leaves),
             average_price: average,
             status: view.status.into(),
+            cancel_reason: crate::history::cancel_reason_of(view).map(Into::into),
             account: ({ view.account } != AccountId(0)).then(|| state.wallet.name(view.account)),
         }
     }

@@ -22,6 +22,7 @@ pub(crate) struct OrderReport {
     /// When the request was executed.
     pub(crate) at: Nanos,
     pub(crate) status: OrderStatus,
+    pub(crate) cancel_reason: Option<wire::event::CancelReason>,
     pub(crate) qty: Qty,
     pub(crate) filled: Qty,
     pub(crate) open: Qty,

@@ -9,6 +9,7 @@ use crate::corrections::{Amendments, Correction};
 use crate::directory::Directory;
 use crate::history::{
     FinishedOrder, HistoricExecution, HistoricTrade, History, LogKey, MovementKind, OrderUpdate, Owner,
+    with_cancel_reason,
 };
 use crate::idempotency::{ExecutedRequests, HashedKeys};
 use crate::keyring::Keyring;
@@ -24,7 +25,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
 use transit::Token;
-use wire::attachment::Amount;
+use wire::attachment::{Amount, IdempotentCancel};
 use wire::command::AdoptedHistory;
 use wire::event::{EventData, EventHeader, Liquidity, OrderStatus, OrderView};
 use wire::keys::TokenHash;
@@ -119,6 +120,9 @@ pub(crate) enum ExecutedRequest {
     },
     CancelledAll {
         orders: u32,
+        /// The instrument whose orders were cancelled, or 0 for all. `None` if the event does not name it,
+        /// as before rules version 9.
+        only: Option<InstrumentId>,
     },
 }
 
@@ -237,12 +241,12 @@ impl ExchangeState {
                 self.sessions_with_orders.iter_mut().for_each(|sessions| _ = sessions.insert(session));
                 self.record_client_order_id(event, &order);
             }
-            Outcome::Done { session, after, .. } => self.close(event.header(), session, &after),
+            Outcome::Done { session, after, .. } => self.close(event.header(), session, &after, &outcome),
             // Like a fill, a replace can finish an order by leaving no open quantity.
             Outcome::Filled { session, after, .. } | Outcome::Changed { session, after, .. }
                 if { after.leaves } == Qty(0) =>
             {
-                self.close(event.header(), session, &after);
+                self.close(event.header(), session, &after, &outcome);
             }
             _ => {}
         }
@@ -254,7 +258,7 @@ impl ExchangeState {
         Ok((change, outcome))
     }
 
-    fn close(&mut self, header: &EventHeader, session: SessionId, order: &OrderView) {
+    fn close(&mut self, header: &EventHeader, session: SessionId, order: &OrderView, outcome: &Outcome) {
         self.by_session.remove(&(session, order.order));
         self.by_account.remove(&(order.account, order.order));
         self.market_buys.0.remove(&{ order.order });
@@ -265,7 +269,7 @@ impl ExchangeState {
                 ended: header.timestamp,
                 since: known.since,
                 entered_as: entered_as(known),
-                view: known.view,
+                view: with_cancel_reason(known.view, outcome),
             };
             owners.into_iter().for_each(|owner| self.history.push(LogKey::Orders(owner), &finished));
         }
@@ -387,7 +391,7 @@ impl ExchangeState {
             at: header.timestamp,
             since: known.map_or(Nanos(0), |known| known.since),
             entered_as: known.map(entered_as).unwrap_or_default(),
-            view,
+            view: with_cancel_reason(view, outcome),
             execution: execution.unwrap_or(NO_EXECUTION),
         };
         // Skip order updates for a participant without an API key, since it cannot have subscribers.
@@ -421,7 +425,8 @@ impl ExchangeState {
                 (body.request, ExecutedRequest::Cancelled { order: body.order.order })
             }
             (EventData::MassCancelled(body), _) => {
-                (body.request, ExecutedRequest::CancelledAll { orders: body.count })
+                let only = event.attachments().value().map(|IdempotentCancel(instrument)| instrument);
+                (body.request, ExecutedRequest::CancelledAll { orders: body.count, only })
             }
             _ => return,
         };

@@ -52,6 +52,8 @@ pub enum AttachmentKind {
     GatewayAnswers = 0x0A,
     /// [`FirstHolding`](crate::holdings::FirstHolding).
     FirstHolding = 0x0B,
+    /// [`IdempotentCancel`].
+    IdempotentCancel = 0x0C,
     /// [`NamedOrder`].
     NamedOrder = 0x80,
     /// [`CancelAfter`].
@@ -199,6 +201,10 @@ pub enum AttachmentKind {
     FirstAttempt = 0xC4,
     /// [`Echo`](crate::operators::Echo).
     Echo = 0xC5,
+    /// [`KeepPhases`].
+    KeepPhases = 0xC6,
+    /// [`ConfirmedReport`].
+    ConfirmedReport = 0xC7,
 }
 
 /// An attachment with a fixed layout.

@@ -220,4 +220,17 @@ behaviours! {
     rejects_reached_stops since 9;
     /// A deposit or withdrawal of shares is idempotent if it carries an id.
     identifies_share_movements since 9;
+    /// A holding is freed as soon as it is unused, not only at the end of the day.
+    frees_holdings_at_once since 9;
+    /// An order that would exceed a customer's quota of holdings is rejected with `PositionLimit`, because
+    /// clients retry after `BookFull`.
+    rejects_holdings_over_quota_finally since 9;
+    /// The trading day can end while instruments are open.
+    ends_days_while_open since 9;
+    /// The engine remembers the most recent mass cancels that carry an idempotency key, and does not execute
+    /// them twice.
+    remembers_mass_cancels since 9;
+    /// When a session's FIX sequence numbers are reset, the reports that its client has not confirmed are
+    /// delivered again.
+    repeats_unconfirmed_reports since 9;
 }

@@ -173,6 +173,21 @@ describe('a subscription', () => {
     expect(subscription.seq).toBe(1);
   });
 
+  test('of trades fails when the exchange was restored', async () => {
+    const server = http.createServer();
+    new WebSocketServer({ server }).on('connection', (socket) => {
+      socket.on('message', () => {
+        socket.send(JSON.stringify({ seq: 9, history: 'before', trades: [{ id: '7' }] }));
+        socket.send(JSON.stringify({ seq: 10, after: 9, history: 'after', trades: [{ id: '5' }] }));
+      });
+    });
+    const subscription = new Client(await listen(server), undefined, PATIENT).subscribe('trades', { symbol: 'A' });
+    const read = async () => {
+      for await (const _ of subscription);
+    };
+    await expect(read()).rejects.toMatchObject({ name: 'StreamGap' });
+  });
+
   test('delivers a backlog in order, and continues in a second loop', async () => {
     const subscription = new Client((await feed(undefined, 3_000)).address, undefined, PATIENT).subscribe('phases');
     const read = [];

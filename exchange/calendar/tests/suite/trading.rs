@@ -243,3 +243,22 @@ proptest! {
         prop_assert_eq!(days_ended == 1, ended);
     }
 }
+
+#[test]
+fn a_calendar_that_never_closes_ends_each_day_once_and_changes_no_phase() {
+    let zone = Zone::named("America/New_York").expect("known");
+    for (end, last_day) in [("00:00", "2027-03-12"), ("17:00", "2027-03-13")] {
+        let end = parse_time(end).expect("a time");
+        let calendar = TradingCalendar::around_the_clock(zone.clone(), end);
+        let first = zone.instant(date("2027-03-13"), end);
+        assert_eq!(calendar.trading_day(Nanos(first.0 - 1)).date.to_string(), last_day);
+        assert_eq!(calendar.trading_day(first).begin, first);
+        // Daylight saving time begins in these days, on a weekend.
+        let steps: Vec<_> = calendar.upcoming(first).take(3).collect();
+        let ends = ["2027-03-14", "2027-03-15", "2027-03-16"]
+            .map(|day| ScheduledStep { at: zone.instant(date(day), end), step: CalendarStep::EndDay });
+        assert_eq!(steps, ends);
+        assert_eq!(calendar.due_steps(first, Nanos(ends[2].at.0 + HOUR)), ends[2..], "after an outage");
+        assert_eq!(calendar.phase(ends[0].at), Phase::Continuous);
+    }
+}

@@ -10,6 +10,7 @@ pub(crate) mod name_prefixes;
 pub(crate) mod opened_trading;
 pub(crate) mod settlement;
 pub(crate) mod status;
+pub(crate) mod unused_holdings;
 
 use crate::accounts::cash::CashTable;
 use crate::collections::index::HashIndex;
@@ -17,7 +18,8 @@ use crate::collections::registry::Registry;
 use crate::ledger::{AccountTerms, FIRST_ACCOUNT, LedgerAccounts, places};
 use crate::limits::{Limits, MAX_HOLDINGS, MAX_SHARES};
 use memory::{ReservedVec, prefetch};
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap};
 use wire::command::{AccountStatus, Checks, Overdraft, Permission, RiskLimits, Trading, Verification};
 use wire::event::RejectReason;
 use wire::{AccountId, CurrencyCode, CurrencyId, InstrumentId, Money, ParticipantId, Qty};
@@ -194,8 +196,10 @@ pub(crate) struct Accounts {
     /// A direct-mapped cache of recently used or prefetched holdings. Not part of the replicated state.
     recent: Box<[HoldingId; RECENT_HOLDINGS]>,
     holdings: usize,
-    /// The free rows in descending order, so that the lowest is reused first. Derived from `rows`.
-    vacant: Vec<HoldingId>,
+    /// The numbers of the free rows. The lowest is reused first. Derived from `rows`.
+    vacant: BinaryHeap<Reverse<u32>>,
+    /// The holdings that the current command may have left unused. Empty between commands.
+    pub(crate) maybe_unused: Vec<HoldingId>,
     /// The number of holdings per participant. Derived from `rows`, and accurate only since rules version 7.
     holdings_by_owner: Registry<u32>,
     /// By instrument: shares deposited less shares withdrawn.
@@ -218,7 +222,8 @@ impl Accounts {
             index: HashIndex::new(holdings),
             recent: Box::new([HoldingId::NONE; RECENT_HOLDINGS]),
             holdings,
-            vacant: Vec::new(),
+            vacant: BinaryHeap::with_capacity(1024),
+            maybe_unused: Vec::with_capacity(1024),
             holdings_by_owner: Registry::new(limits.participants, 0),
             shares: vec![0; limits.instruments as usize],
         }
@@ -473,7 +478,7 @@ impl Accounts {
         self.vacant.clear();
         for at in (0..self.rows.len()).rev() {
             match self.rows[at] {
-                row if row.is_vacant() => self.vacant.push(HoldingId(at as u32)),
+                row if row.is_vacant() => self.vacant.push(Reverse(at as u32)),
                 row => *self.holdings_of_owner(row.account) += 1,
             }
         }
@@ -508,7 +513,7 @@ impl Accounts {
         if !self.has_capacity_for_holding() {
             return Err(RejectReason::BookFull);
         }
-        let id = self.vacant.pop().unwrap_or_else(|| {
+        let id = self.vacant.pop().map(|Reverse(at)| HoldingId(at)).unwrap_or_else(|| {
             self.rows.push(HoldingRow::VACANT);
             HoldingId(u32::try_from(self.rows.len() - 1).expect("the limit is a u32"))
         });
@@ -697,6 +702,7 @@ impl Accounts {
         }
         holding.position -= i128::from(qty.0);
         self.shares[instrument.0 as usize] -= i128::from(qty.0);
+        self.maybe_unused.push(HoldingId(at));
         Ok(*holding)
     }
 
@@ -705,20 +711,6 @@ impl Accounts {
         for row in &mut self.rows {
             row.holding.day_volume = 0;
         }
-    }
-
-    /// Frees holdings that have no shares, orders, limits or permission. The trade store must be empty,
-    /// because trades refer to holdings by index.
-    pub(crate) fn free_unused_holdings(&mut self) {
-        for (at, row) in (0..).zip(&mut self.rows) {
-            let is_used =
-                row.holding != Holding::NONE || row.own_limits != ACCOUNT_LIMITS || row.permission.is_some();
-            if !is_used && !row.is_vacant() {
-                self.index.remove(hash(row.account, row.instrument), at);
-                *row = HoldingRow::VACANT;
-            }
-        }
-        self.count_holdings();
     }
 
     /// Whether orders must name an account in an instrument that is configured with these pre-trade checks.

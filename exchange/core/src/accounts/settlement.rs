@@ -182,7 +182,12 @@ impl Accounts {
         if order.holding == HoldingId::NONE {
             return;
         }
-        self.rows[order.holding.number() as usize].holding.open_orders -= 1;
+        let open_orders = &mut self.rows[order.holding.number() as usize].holding.open_orders;
+        *open_orders -= 1;
+        // An account with many orders reaches 0 only once, so a mass cancel notes few holdings.
+        if *open_orders == 0 {
+            self.maybe_unused.push(order.holding);
+        }
         self.change_open_qty(market, order, qty, Qty(0));
     }
 

@@ -121,6 +121,11 @@ impl Exchange {
         kind: CommandKind,
         context: &mut CommandContext<'_>,
     ) -> Option<(Trade, Vec<Debt>)> {
+        let was = &mut { *was };
+        if let Err(reason) = self.find_holdings_of(was) {
+            reject_command(kind, reason, context);
+            return None;
+        }
         let (before, mut is) = (self.available_around(was), Trade { busted: corrected.is_none(), ..*was });
         self.rebook(was, true);
         if let Some(terms) = corrected {

@@ -73,12 +73,18 @@ impl Exchange {
         }
     }
 
-    /// Whether the participant's quota allows an order to create another holding.
-    pub(crate) fn has_share_of_holdings(&self, participant: ParticipantId) -> bool {
-        self.customer_terms(participant).is_none_or(|terms| {
-            let taken = self.accounts.holdings_of(participant);
-            taken < terms.holdings && (taken as usize) < self.accounts.free_holdings()
-        })
+    /// Checks that there is capacity for another holding, and that the participant's quota allows it.
+    pub(crate) fn check_share_of_holdings(&self, participant: ParticipantId) -> Result<(), RejectReason> {
+        let terms = self.customer_terms(participant);
+        let taken = terms.map_or(0, |_| self.accounts.holdings_of(participant));
+        let is_over_quota = terms.is_some_and(|terms| taken >= terms.holdings);
+        if is_over_quota && self.rules.rejects_holdings_over_quota_finally() {
+            Err(RejectReason::PositionLimit)
+        } else if is_over_quota || taken as usize >= self.accounts.free_holdings() {
+            Err(RejectReason::BookFull)
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether the participant may open another account.

@@ -192,6 +192,9 @@ impl Exchange {
             Err(RejectReason::UnknownParticipant)
         } else {
             let now = MovedSession { by: context.seq, at: context.timestamp };
+            if self.sessions.participant(session) != participant {
+                self.mass_cancels.remove_owner(session);
+            }
             self.sessions.assign(session, participant, self.rules.tracks_moved_sessions().then_some(now));
             Ok(SessionAssigned { session, participant })
         };

@@ -4,13 +4,14 @@
 use crate::auctions::phases::reject_command;
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::Instrument;
-use crate::orders::Order;
 use crate::orders::cl_ord_ids::ClOrdIdState;
 use crate::orders::eviction::{ClOrdIdUse, KnownOrder};
 use crate::orders::mass_cancel::OrderScope;
+use crate::orders::{Order, checks};
+use wire::attachment::KeepPhases;
 use wire::command::{
-    CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification, Trading,
-    Verification,
+    CancelFor, EndDay, MassCancelFor, MassScope, OperatorAction, Phase, SetTrading, SetVerification,
+    TimeInForce, Trading, Verification,
 };
 use wire::event::{
     CancelReason, DayEnded, MassCancelledFor, RejectReason, TradingChanged, TradingDayBegan,
@@ -132,20 +133,64 @@ impl Exchange {
         self.reset_call_times(now);
     }
 
-    /// Ends the trading day: ClOrdIDs, trades and day volumes are cleared.
+    /// Ends the trading day: ClOrdIDs and day volumes are cleared.
     pub(crate) fn end_day(&mut self, command: &EndDay, context: &mut CommandContext<'_>) {
+        let keep_phases =
+            context.attachments.value::<KeepPhases>().filter(|_| self.rules.ends_days_while_open());
+        if keep_phases.is_some() {
+            self.end_day_while_open(context);
+        } else if let Err(reason) = self.end_day_after_close(command.act, context) {
+            return reject_command(CommandKind::EndDay, reason, context);
+        }
+        self.accounts.end_day();
+        if self.rules.frees_holdings() {
+            self.free_unused_holdings();
+        }
+        self.cl_ord_ids.end_day();
+        self.mass_cancels.clear();
+        if self.rules.forgets_old_ids() {
+            self.begin_eviction(context.seq);
+        }
+        context.events.announce(&DayEnded { act: command.act });
+        if let Some(keep_phases) = keep_phases {
+            context.events.add_to_last(&keep_phases);
+        }
+        if self.rules.announces_trading_days() {
+            self.day_began = context.timestamp;
+            context.events.announce(&TradingDayBegan { since: context.timestamp });
+        }
+    }
+
+    /// Expires the day orders of an exchange that never closes, and centres its static corridors on the
+    /// current reference prices. The trades stay, because the last of them were made only a moment ago.
+    fn end_day_while_open(&mut self, context: &mut CommandContext<'_>) {
+        let is_for_today = |order: &Order| {
+            order.terms().time_in_force == TimeInForce::Day || checks::is_immediate(order.terms())
+        };
+        self.cancel_all(OrderScope::All, context, |order| {
+            is_for_today(order).then_some(CancelReason::Expired)
+        });
+        self.instruments.iter_mut().for_each(|found| found.prices.static_reference = found.reference);
+    }
+
+    /// Makes the day's trades final. Fails unless every instrument is closed or halted.
+    fn end_day_after_close(
+        &mut self,
+        act: OperatorAction,
+        context: &mut CommandContext<'_>,
+    ) -> Result<(), RejectReason> {
         for id in self.instruments.numbers() {
             let is_closing = |found: &Instrument| {
                 found.market.phase == Phase::ClosingAuction && found.prices.call.is_some()
             };
             if context.is_from_calendar() && self.instruments.get(id).is_some_and(is_closing) {
-                self.change_phase(id, Phase::Closed, command.act, context);
+                self.change_phase(id, Phase::Closed, act, context);
             }
         }
         let may_be_halted = self.rules.halts_outlast_the_calendar();
         let is_halted = |found: &Instrument| may_be_halted && found.market.phase == Phase::Halted;
         if self.instruments.iter().any(|found| found.market.phase != Phase::Closed && !is_halted(found)) {
-            return reject_command(CommandKind::EndDay, RejectReason::MarketNotClosed, context);
+            return Err(RejectReason::MarketNotClosed);
         }
         for id in self.instruments.numbers() {
             if self.instruments.get(id).is_some_and(is_halted) {
@@ -160,20 +205,8 @@ impl Exchange {
                 self.echoes.release(party.echo);
             }
         }
-        self.accounts.end_day();
         self.trades.end_day();
-        if self.rules.frees_holdings() {
-            self.accounts.free_unused_holdings();
-        }
-        self.cl_ord_ids.end_day();
-        if self.rules.forgets_old_ids() {
-            self.begin_eviction(context.seq);
-        }
-        context.events.announce(&DayEnded { act: command.act });
-        if self.rules.announces_trading_days() {
-            self.day_began = context.timestamp;
-            context.events.announce(&TradingDayBegan { since: context.timestamp });
-        }
+        Ok(())
     }
 }
 

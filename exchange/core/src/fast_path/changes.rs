@@ -58,7 +58,11 @@ impl Exchange {
         let withheld = self.accounts.withheld(market, order.account, side, funds, leaves)?;
 
         let released = Reservation { amount: withheld.amount.wrapping_neg(), ..withheld };
-        self.accounts.change_open(order.holding, side, leaves.0.cast_signed().wrapping_neg(), -1, released);
+        let (holding, less) = (order.holding, leaves.0.cast_signed().wrapping_neg());
+        let left = self.accounts.change_open(holding, side, less, -1, released);
+        if u64::from(left.open_orders) | left.day_volume == 0 {
+            self.accounts.maybe_unused.push(holding);
+        }
         let report = self.sessions.answer(session, command.client_seq);
         events.emit_with(
             session,

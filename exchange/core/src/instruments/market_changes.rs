@@ -35,6 +35,9 @@ impl Exchange {
             }
         }
         self.replace_terms(id, &mut terms);
+        if terms.is_delisted && self.rules.frees_holdings_at_once() {
+            self.free_unused_holdings();
+        }
         self.instruments.existing(id).announce_bands(act, context);
         let mut attached = AttachmentBuffer::default();
         terms.write(&mut attached);

@@ -3,8 +3,9 @@
 use crate::exchange::{CommandContext, Exchange};
 use crate::instruments::MatchingTerms;
 use crate::orders::Order;
+use crate::orders::recent_mass_cancels::ExecutedMassCancel;
 use book::Slot;
-use wire::attachment::{CancelAfter, OwnSwitch};
+use wire::attachment::{CancelAfter, IdempotentCancel, OwnSwitch};
 use wire::command::{Checks, MassCancel, MassScope};
 use wire::event::{CancelReason, MassCancelRejected, MassCancelled, RejectReason};
 use wire::{AccountId, ClOrdId, InstrumentId, Nanos, SessionId};
@@ -161,9 +162,11 @@ impl Exchange {
         if delay.is_some() && scope != MassScope::Session {
             return Err(RejectReason::UnsupportedOrder);
         }
-        let choice = |order: &Order| own.is_in_scope(order).then_some(CancelReason::MassCancel);
+        let has_key =
+            self.rules.remembers_mass_cancels() && context.attachments.value::<IdempotentCancel>().is_some();
         let count = match delay {
-            None => self.cancel_all(OrderScope::Sessions(&self.sessions_sharing(session)), context, choice),
+            None if has_key => self.cancel_own_once(own, request, context)?,
+            None => self.cancel_own_now(own, context),
             Some(delay) => {
                 let sender = self.sessions.agent_of(session).unwrap_or(session);
                 let holder = context.attachments.value::<OwnSwitch>().map_or(SessionId(0), |_| sender);
@@ -177,6 +180,31 @@ impl Exchange {
         };
         self.report(context, session, &MassCancelled { request, count, scope, reserved: [0; 7] });
         Ok(())
+    }
+
+    fn cancel_own_now(&mut self, own: &OwnOrders, context: &mut CommandContext<'_>) -> u32 {
+        let choice = |order: &Order| own.is_in_scope(order).then_some(CancelReason::MassCancel);
+        self.cancel_all(OrderScope::Sessions(&self.sessions_sharing(own.session)), context, choice)
+    }
+
+    /// Executes a mass cancel that has an idempotency key. A retry cancels nothing, and returns the count of
+    /// the first attempt.
+    fn cancel_own_once(
+        &mut self,
+        own: &OwnOrders,
+        key: ClOrdId,
+        context: &mut CommandContext<'_>,
+    ) -> Result<u32, RejectReason> {
+        let OwnOrders { session: owner, scope, instrument, .. } = *own;
+        match self.mass_cancels.find(owner, key) {
+            Some(first) if (first.scope, first.instrument) == (scope, instrument) => Ok(first.count),
+            Some(_) => Err(RejectReason::DuplicateClOrdId),
+            None => {
+                let count = self.cancel_own_now(own, context);
+                self.mass_cancels.insert(ExecutedMassCancel { owner, key, scope, instrument, count });
+                Ok(count)
+            }
+        }
     }
 
     /// Cancels the orders whose expiry has passed, the earliest first.

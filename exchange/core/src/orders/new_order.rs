@@ -339,10 +339,8 @@ impl Exchange {
             return Ok(None);
         }
         let holding = self.accounts.find_recent_holding(account, market.id);
-        if holding.is_none()
-            && !(self.accounts.has_capacity_for_holding() && self.has_share_of_holdings(participant))
-        {
-            return Err(RejectReason::BookFull);
+        if holding.is_none() {
+            self.check_share_of_holdings(participant)?;
         }
         Ok(holding)
     }

@@ -18,6 +18,7 @@ use crate::sessions::drop_copies::{DropCopies, DropCopySource};
 use crate::sessions::keys::Keys;
 use crate::sink::{self, EventSink};
 use std::collections::BTreeMap;
+use wire::attachment::ConfirmedReport;
 use wire::batch::Step;
 use wire::command::{MOST_UNMARKED, ResetSeqNums, SequenceNumberRequest, SessionLogon, SessionMark};
 use wire::customers::SessionLogin;
@@ -179,6 +180,9 @@ pub(crate) struct Sessions {
     /// For each session that was reassigned away from a participant, the latest reassignment. Tracked since
     /// rules version 4.
     pub(crate) moved: BTreeMap<SessionId, MovedSession>,
+    /// The last report that each session's client is known to have read. It has entries only for sessions
+    /// whose gateway asks for such confirmations.
+    pub(crate) confirmed: BTreeMap<SessionId, ReportSeq>,
     /// Which sessions receive copies of others' reports.
     pub(crate) copies: DropCopies,
     pub(crate) keys: Keys,
@@ -194,6 +198,7 @@ impl Sessions {
         Self {
             sessions,
             moved: BTreeMap::new(),
+            confirmed: BTreeMap::new(),
             copies: DropCopies::new(),
             keys: Keys::default(),
             logins: BTreeMap::new(),
@@ -241,6 +246,18 @@ impl Sessions {
             && entry.told.is_some_and(|delivery| delivery.report == entry.last_report)
         {
             (entry.last_report, entry.told) = (ReportSeq(0), Some(DeliveryState::default()));
+            self.confirmed.remove(&session);
+        }
+    }
+
+    /// Moves a session's delivery watermark back to the last report that its client has confirmed. This
+    /// precedes a reset of the sequence numbers, after which the client could no longer ask for a resend.
+    fn repeat_unconfirmed(&mut self, session: SessionId) {
+        if let Some(confirmed) = self.confirmed.remove(&session)
+            && let Some(delivery) = self.get_mut(session).and_then(|entry| entry.told.as_mut())
+        {
+            // `doubtful` already covers the reports up to the watermark, so they get PossResend.
+            delivery.report = delivery.report.min(confirmed);
         }
     }
 
@@ -286,6 +303,9 @@ impl Sessions {
         let SessionLogon { session, client_seq, reset, numbers, .. } = *command;
         if self.get(session).is_some() {
             self.sessions.mark_used(session.0);
+        }
+        if reset == ResetSeqNums::Yes {
+            self.repeat_unconfirmed(session);
         }
         let Some(entry) = self.get_mut(session) else { return false };
         let next = client_seq.saturating_add(1);
@@ -340,15 +360,16 @@ impl Sessions {
     /// MsgSeqNum that it has reached. The watermark is ignored if that gateway does not own the session. It
     /// is also ignored if its MsgSeqNum is below the highest known one, which happens when the gateway has
     /// regained the session but has not yet learned that others held it in between.
-    pub(crate) fn mark(&mut self, command: &SessionMark, owner: Owner) {
-        if let Some(entry) = self.get_mut(command.session)
+    pub(crate) fn mark(&mut self, command: &SessionMark, confirmed: Option<ConfirmedReport>, owner: Owner) {
+        let session = command.session;
+        if let Some(entry) = self.get_mut(session)
             && entry.owner == Some(owner)
             && let Some(delivery) = &mut entry.told
             && delivery.numbered <= command.numbered
         {
             // Cap the watermark at the session's last report, since the gateway cannot have sent a later one.
             let report = { command.told }.min(entry.last_report);
-            let (marked, numbered) = (command.numbered, command.numbered);
+            let (marked, numbered, before) = (command.numbered, command.numbered, delivery.report);
             *delivery = DeliveryState {
                 report,
                 marked,
@@ -356,6 +377,15 @@ impl Sessions {
                 doubtful: delivery.doubtful.max(report),
                 ..*delivery
             };
+            match confirmed {
+                // A gateway that has just taken the session over knows of no confirmation yet, so keep the
+                // highest. Reports from before the first such watermark count as confirmed.
+                Some(ConfirmedReport(read)) => {
+                    let confirmed = self.confirmed.entry(session).or_insert(before);
+                    *confirmed = read.max(*confirmed).min(report);
+                }
+                None => _ = self.confirmed.remove(&session),
+            }
         }
     }
 
@@ -382,6 +412,7 @@ impl Sessions {
 
     /// Resets both sequence numbers to 1. Returns `None` if the session id is out of range.
     pub(crate) fn begin_numbers(&mut self, session: SessionId, now: Nanos) -> Option<()> {
+        self.repeat_unconfirmed(session);
         self.get_mut(session)?.begin_numbers(now);
         Some(())
     }

@@ -47,7 +47,8 @@ use zerocopy::{Immutable, IntoBytes, KnownLayout, TryFromBytes, Unaligned};
 ///   and kill switches, API keys; the ledger's bounds, rights and links; base assets, tick tables, fees, and
 ///   customer settings
 /// - 12 (rules version 7): proposals, customers with their terms and name prefixes, debts, freed holdings
-pub const SNAPSHOT_VERSION: u32 = 12;
+/// - 13 (rules version 9): idempotency keys of mass cancels, confirmed reports
+pub const SNAPSHOT_VERSION: u32 = 13;
 /// The oldest version that this build reads.
 pub const OLDEST_SNAPSHOT_VERSION: u32 = 1;
 const MAGIC: [u8; 8] = *b"LOCKSTEP";
@@ -140,6 +141,7 @@ mod ledger_settings;
 mod markets;
 mod rules_6;
 mod rules_7;
+mod rules_9;
 
 /// A one-byte boolean. Any value other than 0 or 1 fails to decode.
 #[derive(Clone, Copy, PartialEq, Eq, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]

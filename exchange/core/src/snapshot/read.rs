@@ -129,6 +129,9 @@ impl Exchange {
         if head.version >= 12 {
             exchange.read_rules_7(from)?;
         }
+        if head.version >= 13 {
+            exchange.read_rules_9(from)?;
+        }
         exchange.accounts.count_holdings();
         exchange.scratch = Scratch::default();
         exchange.audit()?;

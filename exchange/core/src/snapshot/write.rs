@@ -34,8 +34,10 @@ impl Exchange {
     /// The version in which this state is written: the oldest that can hold all of it.
     #[must_use]
     pub fn snapshot_version(&self) -> u32 {
-        if self.rules.has_proposals() {
+        if self.rules.remembers_mass_cancels() {
             SNAPSHOT_VERSION
+        } else if self.rules.has_proposals() {
+            12
         } else if self.rules.has_attachments() {
             11
         } else if self.rules.reserves_forwarded_ids() {
@@ -166,6 +168,9 @@ impl Exchange {
         }
         if version >= 12 {
             self.write_rules_7(to)?;
+        }
+        if version >= 13 {
+            self.write_rules_9(to)?;
         }
         Ok(())
     }

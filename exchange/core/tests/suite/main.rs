@@ -22,6 +22,7 @@ mod rules_1;
 mod rules_accounts;
 mod rules_auction;
 mod rules_continuous;
+mod rules_day_end;
 mod rules_fractions;
 mod rules_ids;
 mod rules_ledger;

@@ -78,6 +78,8 @@ pub(super) struct Core<O> {
     pub(super) last_received_at: Nanos,
     /// When the unanswered TestRequest was sent.
     pub(super) test_request_sent_at: Option<Nanos>,
+    /// The peer has confirmed that it has read our messages below this sequence number.
+    pub(super) read_below: u64,
     pub(super) gap: Gap,
     pub(super) outbox: O,
     /// The inbound sequence number that was expected when this process took the session over from another.
@@ -406,7 +408,10 @@ impl<O: Outbox> Core<O> {
             return MessageOutcome::None;
         }
         match message.msg_type() {
-            b"0" => MessageOutcome::None,
+            b"0" => {
+                self.on_heartbeat(message);
+                MessageOutcome::None
+            }
             b"1" => {
                 let id = message.get(tags::TEST_REQ_ID).unwrap_or_default();
                 self.send_admin(msg_type::HEARTBEAT, |fields| fields.bytes(tags::TEST_REQ_ID, id));

@@ -3,11 +3,15 @@
 use super::core::{Core, State};
 use super::output::DisconnectReason;
 use crate::Outbox;
+use crate::message::Message;
 use crate::tags::{self, msg_type};
 use wire::Nanos;
 
 /// TestReqID(112) of our TestRequests. Any message of the peer answers one, so the id need not be unique.
 const TEST_REQ_ID: &str = "TEST";
+
+/// The start of the TestReqID(112) of a request for a receipt. The request's own MsgSeqNum(34) follows.
+const RECEIPT_PREFIX: &str = "READ-";
 
 fn after(at: Nanos, wait: Nanos) -> Nanos {
     Nanos(at.0.saturating_add(wait.0))
@@ -74,6 +78,23 @@ impl<O: Outbox> Core<O> {
     pub(super) fn send_test_request(&mut self) {
         self.send_admin(msg_type::TEST_REQUEST, |fields| fields.str(tags::TEST_REQ_ID, TEST_REQ_ID));
         self.test_request_sent_at = Some(self.now);
+    }
+
+    pub(super) fn request_receipt(&mut self) {
+        let seq = self.next_out;
+        self.send_admin(msg_type::TEST_REQUEST, |fields| {
+            fields.text(tags::TEST_REQ_ID, format_args!("{RECEIPT_PREFIX}{seq}"))
+        });
+    }
+
+    /// Records a receipt. FIX engines process messages in sequence, so a peer that answers a TestRequest has
+    /// read everything before it.
+    pub(super) fn on_heartbeat(&mut self, message: &Message<'_>) {
+        let id = message.str(tags::TEST_REQ_ID).ok();
+        let seq = id.and_then(|id| id.strip_prefix(RECEIPT_PREFIX)?.parse().ok());
+        if let Some(seq) = seq.filter(|seq| *seq < self.next_out) {
+            self.read_below = self.read_below.max(seq);
+        }
     }
 
     fn on_active_timeout(&mut self) -> bool {

@@ -45,6 +45,7 @@ impl<O: Outbox> Core<O> {
         self.next_in = 1;
         self.next_out = 1;
         self.first_own_seq = 1;
+        self.read_below = 0;
         self.recall_range = None;
         self.recall_due = false;
         self.stop_resending();

@@ -13,7 +13,9 @@ use sbe::orders::{DatedRequest, OrderTerms};
 use sbe::quotes::QuoteProtection;
 use sbe::session::{Logon, RejectCode};
 use sbe::{ClientMessage, Text};
-use wire::attachment::{Amount, CancelAfter, FirstAttempt, KillSwitch, NamedOrder, OwnSwitch};
+use wire::attachment::{
+    Amount, CancelAfter, FirstAttempt, IdempotentCancel, KillSwitch, NamedOrder, OwnSwitch,
+};
 use wire::batch::{
     self, Action, BatchError, CompactEvents, Leg, MAX_BATCH_LEGS, MAX_METADATA_LEN, Operations, ValueDate,
 };
@@ -150,6 +152,29 @@ impl RequestReader<'_> {
                     account,
                     cl_ord_id,
                 })
+            }
+            ClientMessage::IdempotentMassCancel(cancel) if self.rules.remembers_mass_cancels() => {
+                let instrument = cancel.instrument;
+                self.attached.add(&IdempotentCancel(instrument));
+                Request::MassCancel(MassCancel {
+                    session,
+                    client_seq,
+                    scope: if instrument == InstrumentId(0) {
+                        MassScope::Session
+                    } else {
+                        MassScope::Instrument
+                    },
+                    reserved: [0; 3],
+                    instrument,
+                    account: AccountId(0),
+                    cl_ord_id: self.id("requestId", &cancel.request_id)?,
+                })
+            }
+            ClientMessage::IdempotentMassCancel(_) => {
+                return Err(
+                    "this message begins with rules 9: an operator activates them with `lockstep rules 9`"
+                        .into(),
+                );
             }
             ClientMessage::MassQuote(quote) if quote.action == QuoteAction::Protect => {
                 return Err("the action Protect is that of a QuoteProtection: send that message".into());
@@ -410,6 +435,7 @@ pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
         ClientMessage::CancelOrder(request) => request.on_behalf_of,
         ClientMessage::ReplaceOrder(request) => request.on_behalf_of,
         ClientMessage::MassCancel(request) => request.on_behalf_of,
+        ClientMessage::IdempotentMassCancel(request) => request.on_behalf_of,
         ClientMessage::OrderStatusRequest(request) => request.on_behalf_of,
         ClientMessage::OpenOrdersRequest(request) => request.on_behalf_of,
         ClientMessage::DatedRequest(dated) => {
@@ -422,15 +448,22 @@ pub(crate) fn on_behalf_of(message: &ClientMessage) -> SessionId {
 /// Decodes the request within a `DatedRequest`. It cannot be another `DatedRequest`, which bounds the
 /// nesting.
 fn enclosed_request(dated: &DatedRequest) -> Result<ClientMessage, Invalid> {
-    use ClientMessage::{CancelOrder, DetailedOrder, DetailedReplace, MassCancel, NewOrder, ReplaceOrder};
+    use ClientMessage::{
+        CancelOrder, DetailedOrder, DetailedReplace, IdempotentMassCancel, MassCancel, NewOrder, ReplaceOrder,
+    };
     let bytes = &*dated.encoded_request;
     let frame = sbe::scan(bytes).map_err(|error| format!("encodedRequest: {error}"))?;
     let frame = frame
         .filter(|frame| frame.header.len == bytes.len())
         .ok_or("encodedRequest must be exactly one message")?;
     match ClientMessage::decode(frame).map_err(|error| format!("encodedRequest: {error}"))? {
-        request @ (NewOrder(_) | DetailedOrder(_) | CancelOrder(_) | ReplaceOrder(_) | DetailedReplace(_)
-        | MassCancel(_)) => Ok(request),
+        request @ (NewOrder(_)
+        | DetailedOrder(_)
+        | CancelOrder(_)
+        | ReplaceOrder(_)
+        | DetailedReplace(_)
+        | MassCancel(_)
+        | IdempotentMassCancel(_)) => Ok(request),
         _ => Err("encodedRequest must be an order, a cancel, a replace or a mass cancel".into()),
     }
 }

@@ -13,7 +13,7 @@ use fix::session::Counters;
 use frontend::CommandSender;
 use sbe::session::RejectCode;
 use std::fmt;
-use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq};
+use wire::{ClOrdId, Event, FrameError, Nanos, ReportSeq, Rules};
 
 /// Why a valid request is not sent to the exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,14 +77,17 @@ impl ClientSession {
     pub(super) fn next_deadline(&self) -> Option<Nanos> {
         match &self.binary.connection {
             Some(binary) => binary.next_deadline(),
-            None => self.fix.session.next_deadline(),
+            None => self.fix.session.next_deadline().into_iter().chain(self.fix.receipts.due).min(),
         }
     }
 
     pub(super) fn handle_timeout(&mut self, now: Nanos) {
         match &mut self.binary.connection {
             Some(binary) => binary.handle_timeout(now),
-            None => self.fix.session.handle_timeout(now),
+            None => {
+                self.request_due_receipt(now);
+                self.fix.session.handle_timeout(now);
+            }
         }
     }
 
@@ -98,7 +101,7 @@ impl ClientSession {
 
     /// Accepts the client's Logon and starts delivering reports. `opened` is the report number of the event
     /// that confirmed the logon.
-    pub(super) fn accept_logon(&mut self, now: Nanos, opened: ReportSeq) {
+    pub(super) fn accept_logon(&mut self, now: Nanos, opened: ReportSeq, rules: Rules) {
         let delivery = &mut self.core.delivery;
         let is_accepted = match &mut self.binary.connection {
             Some(binary) => {
@@ -115,6 +118,7 @@ impl ClientSession {
         }
         if self.is_logged_on() {
             self.core.begin(now);
+            self.begin_receipts(now, rules);
         }
     }
 
@@ -323,7 +327,11 @@ impl ClientSession {
     /// Sends the current delivery watermark to the log. Returns false if no command can be sent now.
     pub(super) fn send_mark(&mut self, now: Nanos, commands: &mut CommandSender, out: Out<'_>) -> bool {
         let mark = self.mark();
+        if let Some(confirmed) = self.confirmed_report() {
+            commands.attached.add(&confirmed);
+        }
         let is_sent = commands.try_send(now, &mark.to_command(self.core.id), out);
+        commands.attached.clear();
         if is_sent {
             self.core.marks.handle_sent(commands.admission.numbered(), mark);
         }

@@ -73,6 +73,9 @@ impl ReportDelivery {
     pub(crate) fn resume(&mut self, numbers: &SessionNumbers, had_other_gateway: bool) {
         if had_other_gateway {
             (self.delivered, self.uncertain_upto) = (numbers.told, numbers.doubtful);
+        } else if numbers.numbered == 0 && { numbers.told } < { numbers.doubtful } {
+            // The sequence numbers were reset, and the client may not have read the reports after `told`.
+            (self.delivered, self.uncertain_upto) = (numbers.told, numbers.doubtful.max(self.delivered));
         } else {
             self.delivered = self.delivered.max(numbers.told);
         }

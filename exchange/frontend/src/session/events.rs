@@ -284,7 +284,7 @@ impl ClientSessions {
                 && client.core.ownership.queued_logon.is_none()
                 && client.core.ownership.logon_requested_at.take().is_some()
             {
-                client.accept_logon(now, report);
+                client.accept_logon(now, report, self.exchange.instruments.rules);
                 self.work.enqueue(index);
             }
         } else if client.core.ownership.is_owned {

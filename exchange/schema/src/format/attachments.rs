@@ -2,7 +2,9 @@
 
 use super::Utc;
 use std::fmt;
-use wire::attachment::{Amount, CancelAfter, FirstAttempt, KillSwitch, LastPrice, NamedOrder, ShortSale};
+use wire::attachment::{
+    Amount, CancelAfter, ConfirmedReport, FirstAttempt, KillSwitch, LastPrice, NamedOrder, ShortSale,
+};
 use wire::auction::{Call, Corridor, PriceControls};
 use wire::text::Printable;
 use wire::{AttachmentKind, Attachments, ClOrdId};
@@ -41,6 +43,15 @@ pub(super) fn attachments(f: &mut fmt::Formatter<'_>, attached: Attachments<'_>)
     }
     if let Some(FirstAttempt(time)) = attached.value() {
         write!(f, "; first attempted on the trading day of {}", Utc(time))?;
+    }
+    if attached.get(AttachmentKind::IdempotentCancel).is_some() {
+        f.write_str("; its id is an idempotency key")?;
+    }
+    if attached.get(AttachmentKind::KeepPhases).is_some() {
+        f.write_str("; phases are kept")?;
+    }
+    if let Some(ConfirmedReport(report)) = attached.value() {
+        write!(f, "; the client has read report {report}")?;
     }
     if attached.get(AttachmentKind::OwnSwitch).is_some() {
         f.write_str("; the sender's own switch")?;

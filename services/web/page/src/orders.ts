@@ -25,7 +25,7 @@ export const summary = ({ side, quantity: size, symbol }: Order | Fill) => `${si
 
 /** The order's type and conditions, as in `limit, post only`. */
 function conditions({ orderType: type, timeInForce, postOnly }: Order): string {
-  const isUsual = timeInForce === (type === 'market' ? 'immediateOrCancel' : 'day');
+  const isUsual = timeInForce === (type === 'market' ? 'immediateOrCancel' : type === 'limit' ? 'day' : 'goodTillCancel');
   const inForce = isUsual ? undefined : TIMES_IN_FORCE[timeInForce]?.toLowerCase();
   return [orderType(type), inForce, postOnly ? 'post only' : undefined].filter(Boolean).join(', ');
 }

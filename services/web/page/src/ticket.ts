@@ -17,8 +17,8 @@ const SHARES = [0.25, 0.5, 1];
 const IN_FORCE: Record<OrderType, string[]> = {
   market: ['immediateOrCancel', 'fillOrKill', 'day', 'atTheOpen', 'atTheClose'],
   limit: ['day', 'goodTillCancel', 'immediateOrCancel', 'fillOrKill', 'atTheOpen', 'atTheClose'],
-  stop: ['day', 'goodTillCancel'],
-  stopLimit: ['day', 'goodTillCancel'],
+  stop: ['goodTillCancel', 'day'],
+  stopLimit: ['goodTillCancel', 'day'],
 };
 /** Orders that can rest, so that they can be refused if they would not. */
 const canBePostOnly = (type: OrderType, inForce: string) => type === 'limit' && ['day', 'goodTillCancel'].includes(inForce);

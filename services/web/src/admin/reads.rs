@@ -72,6 +72,8 @@ answers! {
         name: String,
         /// The current usage.
         used: u32,
+        /// How many more fit. The limit on participants bounds their ids, which have gaps, so this can be less than `limit` minus `used`.
+        free: u32,
         /// The maximum allowed.
         limit: u32,
     }
@@ -262,7 +264,16 @@ pub(super) async fn overview(State(admin): State<Arc<Admin>>, operator: Operator
         limits: view
             .limits
             .iter()
-            .map(|usage| Limit { name: usage.name.to_string(), used: usage.used, limit: usage.value })
+            .map(|usage| Limit {
+                name: usage.name.to_string(),
+                used: if usage.name == "participants" {
+                    state.directory.participants.len() as u32
+                } else {
+                    usage.used
+                },
+                free: usage.value.saturating_sub(usage.used),
+                limit: usage.value,
+            })
             .collect(),
         cluster: view.status,
     })

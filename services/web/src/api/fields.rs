@@ -36,7 +36,7 @@ impl PartialSchema for Time {
 impl ToSchema for Time {}
 
 /// The fields of a query or body. Reading a field removes it; fields that remain are unknown.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Fields(Object);
 
 impl Fields {

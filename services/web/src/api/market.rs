@@ -9,6 +9,7 @@ use crate::history::{HistoricTrade, LogKey, Page};
 use crate::intervals::Interval;
 use crate::json::{Bar, Decimals, Trade, levels, millis};
 use crate::listing::Listing;
+use crate::state::ExchangeState;
 use crate::ticker::Ticker;
 use axum::extract::{RawQuery, State};
 use axum::http::header::{CACHE_CONTROL, HeaderValue};
@@ -102,7 +103,10 @@ pub(super) async fn time(State(app): State<Arc<App>>) -> Response {
 /// Gives the last price, the best bid and ask, and the statistics of 24 hours.
 #[utoipa::path(
     get, path = "/v1/marketdata/ticker", tag = "market data", operation_id = "listTickers",
-    params(("symbol" = Option<String>, Query, description = "only this instrument", example = "AMZN")),
+    params(
+        ("symbol" = Option<String>, Query, description = "only this instrument", example = "AMZN"),
+        ("includeDelisted" = Option<bool>, Query, description = "false leaves out delisted instruments"),
+    ),
     responses(
         (status = 200, description = "one for each instrument", body = Tickers),
         (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
@@ -116,14 +120,26 @@ pub(super) async fn tickers(
     RawQuery(query): RawQuery,
 ) -> Result<Response, Problem> {
     let mut fields = Fields::of_query(query.as_deref())?;
-    let symbol = fields.text("symbol")?;
+    let (symbol, with_delisted) = (fields.text("symbol")?, includes_delisted(&mut fields)?);
     fields.finish()?;
     let (state, now) = (app.state(), app.clock.now());
     let tickers = match symbol {
         Some(symbol) => vec![Ticker::of(instrument(&state, &symbol)?, now, &state)],
-        None => state.orders.instruments().map(|instrument| Ticker::of(instrument, now, &state)).collect(),
+        None => listed(&state, with_delisted).map(|instrument| Ticker::of(instrument, now, &state)).collect(),
     };
     Ok(public(&Tickers { tickers }, CACHE_ONE_SECOND))
+}
+
+fn includes_delisted(query: &mut Fields) -> Result<bool, Problem> {
+    Ok(query.word("includeDelisted", &[("true", true), ("false", false)])?.unwrap_or(true))
+}
+
+/// The instruments of a public list, in the order in which they were defined.
+fn listed(state: &ExchangeState, with_delisted: bool) -> impl Iterator<Item = &orders::Instrument> {
+    state
+        .orders
+        .instruments()
+        .filter(move |it| with_delisted || !state.ledger.markets.of(&it.terms).is_delisted)
 }
 
 /// A response that caches may keep.
@@ -138,16 +154,24 @@ const CACHE_ONE_SECOND: &str = "public, max-age=1";
 /// Lists the instruments.
 #[utoipa::path(
     get, path = "/v1/marketdata/instruments", tag = "market data", operation_id = "listInstruments",
+    params(("includeDelisted" = Option<bool>, Query, description = "false leaves out delisted instruments")),
     responses(
         (status = 200, description = "all instruments", body = Listings),
+        (status = 400, description = "malformed", body = Problem, content_type = "application/problem+json"),
         (status = 429, description = "too many requests: see Retry-After", body = Problem, content_type = "application/problem+json"),
         (status = 503, description = "this node is catching up with the exchange: see Retry-After", body = Problem, content_type = "application/problem+json"),
     )
 )]
-pub(super) async fn instruments(State(app): State<Arc<App>>) -> Response {
+pub(super) async fn instruments(
+    State(app): State<Arc<App>>,
+    RawQuery(query): RawQuery,
+) -> Result<Response, Problem> {
+    // Earlier releases ignored this route's query, so unknown parameters are no error.
+    let with_delisted = includes_delisted(&mut Fields::of_query(query.as_deref()).unwrap_or_default())?;
     let state = app.state();
-    let instruments = state.orders.instruments().map(|instrument| Listing::of(instrument, &state)).collect();
-    public(&Listings { instruments }, CACHE_ONE_SECOND)
+    let instruments =
+        listed(&state, with_delisted).map(|instrument| Listing::of(instrument, &state)).collect();
+    Ok(public(&Listings { instruments }, CACHE_ONE_SECOND))
 }
 
 /// Shows an order book, aggregated by price level.

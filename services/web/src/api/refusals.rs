@@ -32,7 +32,7 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
             rule("quantity", Code::OrderQuantityLimit, "the quantity is above the account's limit")
         }
         R::PositionLimit => {
-            rule("quantity", Code::PositionLimit, "the position could go above the account's limit")
+            rule("quantity", Code::PositionLimit, "the position could go above the account's limit, or this customer already has shares, orders or today's trades in as many instruments as its quota allows")
         }
         R::DayVolumeLimit => {
             rule("quantity", Code::DayVolumeLimit, "the day's volume could go above the account's limit")
@@ -102,7 +102,7 @@ pub(super) fn of(reason: RejectReason, instrument: Option<&Instrument>) -> Probl
             conflict(Code::OrderChanged, "the order differs from the one in the request: query it again")
         }
         R::BookFull => {
-            let detail = "the exchange has no capacity for it at the moment, or this participant trades in as many pairs of account and instrument as it may";
+            let detail = "the exchange has no capacity for it at the moment";
             Problem::new(StatusCode::TOO_MANY_REQUESTS, Code::ExchangeBusy, detail).later(Nanos::SECOND)
         }
         R::NotLoggedOn => {

@@ -19,7 +19,7 @@ use super::{instrument, refusals, trading_day};
 use crate::answered::{AnsweredOrders, KnownOrder, wait_for};
 use crate::app::App;
 use crate::deadlines::{Deadlines, MAX_TIMEOUT_MS};
-use crate::history::{FinishedOrder, LogKey};
+use crate::history::{FinishedOrder, LogKey, cancel_reason_of};
 use crate::idempotency::{self, IdempotencyKey};
 use crate::json::{Decimals, Order, millis};
 use crate::pending::RequestOutcome;
@@ -399,17 +399,13 @@ pub(crate) async fn cancel_all(
 ) -> Answered {
     trading_day::check(app, trader).await?;
     let cancelled = |orders| Ok((StatusCode::OK, Answer::CancelledAll(orders)));
-    let is_same = |first: &ExecutedRequest| matches!(first, ExecutedRequest::CancelledAll { .. });
-    if key.is_some() {
+    let is_remembered = key.is_some() && app.state().rules.remembers_mass_cancels();
+    if key.is_some() && !is_remembered {
         // This may be a retry of a request that another web node has just executed. Cancelling again would
         // remove the orders placed since, so catch up with the log to detect the retry. If catching up fails,
         // cancel anyway, because leaving the old orders in the book would be worse.
         _ = catch_up_if_possible(app, trader).await;
         AnsweredOrders::arrived(app).await;
-    }
-    if let Some(ExecutedRequest::CancelledAll { orders }) = find_repeated(app, trader, key.as_ref(), is_same)?
-    {
-        return cancelled(orders);
     }
     let (scope, instrument, symbol) = match symbol {
         Some(symbol) => {
@@ -418,6 +414,13 @@ pub(crate) async fn cancel_all(
         }
         None => (CancelScope::Session, InstrumentId(0), Symbol::default()),
     };
+    let is_same = |first: &ExecutedRequest| matches!(first, ExecutedRequest::CancelledAll { only, .. } if only.is_none_or(|only| only == instrument));
+    if let Some(ExecutedRequest::CancelledAll { orders, .. }) =
+        find_repeated(app, trader, key.as_ref(), is_same)?
+    {
+        return cancelled(orders);
+    }
+    let scope = if is_remembered { CancelScope::Idempotent } else { scope };
     cancelled(mass_cancel(app, trader, cl_ord_id_of(app, key.as_ref()), scope, instrument, symbol).await?)
 }
 
@@ -669,6 +672,14 @@ fn find_known(app: &App, trader: Trader, id: OrderId) -> Result<KnownOrder, Prob
 pub(super) fn find_order(app: &App, trader: Trader, id: OrderId) -> Result<Order, Problem> {
     let known = app.answered.find(&app.state(), trader.session, id);
     match known {
+        // Only the history records why an order was cancelled.
+        Some(KnownOrder { json, .. }) if json.lacks_cancel_reason() => {
+            let finished = find_finished(app, trader, id).ok().flatten();
+            Ok(Order {
+                cancel_reason: finished.and_then(|it| cancel_reason_of(&{ it.view })).map(Into::into),
+                ..json
+            })
+        }
         Some(known) => Ok(known.json),
         None => {
             let finished = find_finished(app, trader, id)?.ok_or_else(|| unknown_order(id))?;

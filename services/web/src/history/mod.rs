@@ -17,7 +17,7 @@ pub(crate) use checksums::{CheckedFile, Checksums, Damaged, DamagedFiles, move_f
 pub(crate) use kept::{Kept, KeptRecords};
 pub(crate) use records::{
     AccountMovement, FinishedOrder, HistoricExecution, HistoricTrade, MovementKind, OrderUpdate, Record,
-    Retention,
+    Retention, cancel_reason_of, with_cancel_reason,
 };
 pub(crate) use view::{LogView, MAX_SEARCHED, MissingHistory, Page, RECORDS_PER_READ, RemovedHistory};
 

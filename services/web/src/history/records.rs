@@ -216,6 +216,19 @@ pub(crate) struct FinishedOrder {
     pub(crate) view: OrderView,
 }
 
+/// Stores why an order was cancelled in a reserved byte of its record. Earlier releases wrote 0 there.
+pub(crate) fn with_cancel_reason(view: OrderView, outcome: &orders::Outcome) -> OrderView {
+    match outcome {
+        orders::Outcome::Done { reason, .. } => OrderView { reserved: [*reason as u8, 0, 0], ..view },
+        _ => view,
+    }
+}
+
+/// Why the order in a record was cancelled, if the record says so.
+pub(crate) fn cancel_reason_of(view: &OrderView) -> Option<wire::event::CancelReason> {
+    TryFromBytes::try_read_from_bytes(&view.reserved[..1]).ok()
+}
+
 /// One event's effect on an order.
 #[derive(Clone, Copy, Debug, TryFromBytes, IntoBytes, KnownLayout, Immutable, Unaligned)]
 #[repr(C, packed)]

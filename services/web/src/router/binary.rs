@@ -10,8 +10,9 @@ use super::request::{CancelScope, ExchangeRequest, RequestKind};
 use super::{OwnedOperation, REQUEST_TIMEOUT, RequestError, SessionConfig};
 use crate::pending::{AveragePrice, OrderReport, PendingRequests, RequestOutcome};
 use client::{
-    Answer, CancelOrder, Client, Config, Connector, Error, ExecutionKind, ExecutionReport, MassCancel,
-    NewOrder, OperationResult, Operations, Outcome, RejectCode, ReplaceOrder, Report, Request, Stream,
+    Answer, CancelOrder, Client, Config, Connector, Error, ExecutionKind, ExecutionReport,
+    IdempotentMassCancel, MassCancel, NewOrder, OperationResult, Operations, Outcome, RejectCode,
+    ReplaceOrder, Report, Request, Stream,
 };
 use std::io;
 use std::sync::Arc;
@@ -97,6 +98,7 @@ impl OrderReports {
             event: report.event,
             at: report.transact_time,
             status: report.status,
+            cancel_reason: report.cancel_reason,
             qty: report.terms.quantity,
             filled: report.filled_quantity,
             open: report.open_quantity,
@@ -201,10 +203,13 @@ fn message(
             ReplaceOrder { terms: terms.into(), order_id, on_behalf_of, request_id, original_id: text(order) }
                 .into()
         }
+        RequestKind::CancelAll(CancelScope::Idempotent) => {
+            IdempotentMassCancel { instrument, on_behalf_of, request_id }.into()
+        }
         RequestKind::CancelAll(scope) => {
             let all = MassCancel { on_behalf_of, ..MassCancel::new(request_id, MassScope::Session) };
             match scope {
-                CancelScope::Session => all,
+                CancelScope::Session | CancelScope::Idempotent => all,
                 CancelScope::Participant { only, trading } => MassCancel {
                     scope: MassScope::Participant,
                     order_id: only.unwrap_or(OrderId(0)),

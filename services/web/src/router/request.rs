@@ -55,6 +55,9 @@ pub(crate) enum RequestKind {
 pub(crate) enum CancelScope {
     Symbol,
     Session,
+    /// The orders in the request's instrument, or all if that is 0. The request's ClOrdID is an idempotency
+    /// key. FIX cannot say so, and sends an ordinary mass cancel.
+    Idempotent,
     /// The orders of all the participant's sessions and keys, or just the order `only`. `trading` also sets
     /// the participant's own kill switch.
     Participant {
@@ -93,8 +96,10 @@ impl ExchangeRequest {
             fields.bytes(tags::ORIG_CL_ORD_ID, order.text().as_bytes());
         }
         if let RequestKind::CancelAll(scope) = self.kind {
-            fields.char(tags::MASS_CANCEL_REQUEST_TYPE, if scope == CancelScope::Symbol { '1' } else { '7' });
-            if scope == CancelScope::Symbol {
+            let has_symbol = scope == CancelScope::Symbol
+                || scope == CancelScope::Idempotent && self.instrument != InstrumentId(0);
+            fields.char(tags::MASS_CANCEL_REQUEST_TYPE, if has_symbol { '1' } else { '7' });
+            if has_symbol {
                 fields.bytes(tags::SYMBOL, self.symbol.as_bytes());
             }
             if let CancelScope::SessionAfter { ms: delay_ms, .. } = scope {

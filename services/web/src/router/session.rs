@@ -471,6 +471,7 @@ fn read_report(message: &Message<'_>) -> Option<OrderReport> {
         order: OrderId(number(tags::ORDER_ID).unwrap_or(0)),
         event: Outbound(number(tags::EXEC_ID)?),
         at: message.timestamp(tags::TRANSACT_TIME).ok()?,
+        cancel_reason: None,
         status: match message.get(tags::ORD_STATUS)? {
             b"0" => OrderStatus::New,
             b"1" => OrderStatus::PartiallyFilled,

@@ -3,7 +3,9 @@
 use crate::configuration::ConfigurationError;
 use crate::configuration::raw::{self, File};
 use crate::configuration::source::SourceFile;
-use ::calendar::{ResetPolicy, SessionHours, SessionSchedule, TradingCalendar, TradingHours, Weekdays, Zone};
+use ::calendar::{
+    ResetPolicy, SessionHours, SessionSchedule, Time, TradingCalendar, TradingHours, Weekdays, Zone,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::InstrumentId;
 use wire::auction::PriceControls;
@@ -16,7 +18,14 @@ pub(super) fn calendar(
     let Some(raw) = &file.calendar else { return Ok(None) };
     let raw::Calendar { zone, weekdays, holidays, half_days, .. } = raw.get_ref();
     let reject = |reason: String| source.error_at(raw, format!("[calendar]: {reason}"));
-    let mut hours = trading_hours(raw.get_ref());
+    let mut hours = match (raw.get_ref().open, raw.get_ref().close) {
+        (Some(open), Some(close)) => trading_hours(raw.get_ref(), open.0, close.0),
+        (None, None) => return around_the_clock(raw.get_ref()).map(Some).map_err(reject),
+        (Some(_), None) => {
+            return Err(reject("missing field `close`: open and close go together".to_owned()));
+        }
+        (None, Some(_)) => return Err(reject("missing field `open`: open and close go together".to_owned())),
+    };
     // A closing auction that is still running at the end of day is forced to uncross. If `end_of_day` is not
     // configured, default to a time late enough for the longest possible auction to finish.
     let delay = controls.values().map(PriceControls::longest_delay).max();
@@ -49,15 +58,34 @@ pub(super) fn calendar(
     calendar.map(Some).map_err(|error| reject(error.to_string()))
 }
 
+/// The calendar of an exchange that never closes.
+fn around_the_clock(raw: &raw::Calendar) -> Result<TradingCalendar, String> {
+    let keys = [
+        ("weekdays", raw.weekdays.is_some()),
+        ("pre_open", raw.pre_open.is_some()),
+        ("opening_auction", raw.opening_auction.is_some()),
+        ("closing_auction", raw.closing_auction.is_some()),
+        ("holidays", !raw.holidays.is_empty()),
+        ("half_days", !raw.half_days.is_empty()),
+    ];
+    if let Some((key, _)) = keys.iter().find(|(_, is_set)| *is_set) {
+        return Err(format!("{key} needs open and close; without them the exchange never closes"));
+    }
+    Ok(TradingCalendar::around_the_clock(
+        raw.zone.0.clone(),
+        raw.end_of_day.map_or(Time::midnight(), |time| time.0),
+    ))
+}
+
 /// The hours of ordinary days.
-fn trading_hours(raw: &raw::Calendar) -> TradingHours {
+fn trading_hours(raw: &raw::Calendar, open: Time, close: Time) -> TradingHours {
     TradingHours {
         pre_open: raw.pre_open.map(|time| time.0),
         opening_auction: raw.opening_auction.map(|time| time.0),
-        open: raw.open.0,
+        open,
         closing_auction: raw.closing_auction.map(|time| time.0),
-        close: raw.close.0,
-        end_of_day: raw.end_of_day.unwrap_or(raw.close).0,
+        close,
+        end_of_day: raw.end_of_day.map_or(close, |time| time.0),
     }
 }
 

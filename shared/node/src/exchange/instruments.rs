@@ -45,11 +45,12 @@ pub(super) fn instruments(
             return Err(reject(format!("id {} is taken", raw.id)));
         }
         let mut terms = terms(raw, currencies, participants).map_err(reject)?;
-        terms.phase = match (raw.phase, &file.calendar) {
-            (Some(phase), _) => phase.into(),
-            (None, None) => Phase::Continuous,
-            // With a calendar, the instrument starts closed and opens on schedule.
-            (None, Some(_)) => Phase::Closed,
+        let has_hours = file.calendar.as_ref().is_some_and(|calendar| calendar.get_ref().open.is_some());
+        terms.phase = match raw.phase {
+            Some(phase) => phase.into(),
+            // With trading hours, the instrument starts closed and opens on schedule.
+            None if has_hours => Phase::Closed,
+            None => Phase::Continuous,
         };
         if !symbols.insert(terms.symbol) {
             return Err(reject("the symbol is taken".to_owned()));

@@ -201,13 +201,15 @@ pub(crate) struct Calendar {
     pub(crate) pre_open: Option<TimeOfDay>,
     /// The opening auction begins.
     pub(crate) opening_auction: Option<TimeOfDay>,
-    /// Continuous trading begins.
-    pub(crate) open: TimeOfDay,
+    /// Continuous trading begins. Without `open` and `close`, the exchange never closes, and the calendar
+    /// only ends each day at `end_of_day`.
+    pub(crate) open: Option<TimeOfDay>,
     /// The closing auction begins.
     pub(crate) closing_auction: Option<TimeOfDay>,
     /// Trading ends, and day orders expire.
-    pub(crate) close: TimeOfDay,
-    /// The trading day ends. By default at the close, or after the longest closing auction.
+    pub(crate) close: Option<TimeOfDay>,
+    /// The trading day ends. By default at the close, or after the longest closing auction. If the exchange
+    /// never closes, the default is midnight.
     pub(crate) end_of_day: Option<TimeOfDay>,
     /// Dates without trading.
     #[serde(default)]

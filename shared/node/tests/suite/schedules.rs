@@ -116,6 +116,7 @@ fn an_impossible_trading_calendar_is_refused_with_the_reason() {
     let day = "zone = \"UTC\"\nopen = \"09:00\"\nclose = \"17:00\"";
     for (lines, why) in [
         ("zone = \"UTC\"\nopen = \"09:00\"".to_owned(), "missing field `close`"),
+        ("zone = \"UTC\"\nholidays = [2026-12-25]".to_owned(), "holidays needs open and close"),
         (format!("{day}\npre_open = \"09:30\""), "must follow each other within 24 hours"),
         (format!("{day}\nweekdays = []"), "weekdays must name one day at least"),
         (format!("{day}\nholidays = [\"25.12.2026\"]"), "\"25.12.2026\" is not a day"),

@@ -2,7 +2,7 @@
 
 use crate::attachment::{Attachment, AttachmentKind};
 use crate::auction::{Call, PriceControls};
-use crate::{Money, Nanos, OrderId, Price, Qty};
+use crate::{InstrumentId, Money, Nanos, OrderId, Price, Qty, ReportSeq};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 macro_rules! attachments {
@@ -54,6 +54,16 @@ attachments! {
     /// before it first sent the request. If a trading day has ended since then, the engine cannot tell
     /// whether it already executed the request, and rejects it. Since rules version 8.
     FirstAttempt(Nanos);
+    /// Makes a mass cancel's ClOrdID an idempotency key. Holds the instrument whose orders are cancelled, or
+    /// 0 for all instruments. It is echoed in the response, so that readers of the events can tell a retry
+    /// from another request with the same key. Since rules version 9.
+    IdempotentCancel(InstrumentId);
+    /// Makes `EndDay` leave every instrument in its phase, and keep the day's trades so that they can still
+    /// be busted or corrected. Echoed in `DayEnded`. The value is always 1. Since rules version 9.
+    KeepPhases(u8);
+    /// Attached to a delivery watermark: the last report that the client is known to have read. Since rules
+    /// version 9.
+    ConfirmedReport(ReportSeq);
 }
 
 impl Attachment for PriceControls {

@@ -329,6 +329,15 @@ impl Model {
 
     /// Reverses a trade and settles the corrected one. Returns whether that leaves a debt; `None` if it is refused for that.
     fn settle_again(&mut self, kind: u8, was: &Trade, is: Option<&Trade>) -> Option<bool> {
+        for account in [was.buyer.account.0, was.seller.account.0] {
+            if self.checks(was.instrument) == Checks::None {
+                break;
+            } else if !self.has_holding(account, was.instrument) {
+                self.refuse(kind, RejectReason::BookFull);
+                return None;
+            }
+            self.holdings.insert((account, was.instrument.0));
+        }
         let before = self.available_around(was);
         let kept = (self.money.clone(), self.positions.clone(), self.collected.clone());
         self.settle(was, -1);

@@ -50,6 +50,8 @@ impl Model {
                     Err(RejectReason::UnknownParticipant)
                 } else {
                     let before = self.participants_of.insert(session.0, participant.0).unwrap_or(0);
+                    self.mass_cancels
+                        .retain(|(first, _)| { first.session } != session || before == participant.0);
                     if self.rules >= 4 && before != 0 && before != participant.0 {
                         self.moved.insert(session.0, (self.seq, self.now));
                     }
@@ -460,7 +462,20 @@ impl Model {
         });
     }
 
-    fn end_day(&mut self, c: &EndDay) -> Result<(), RejectReason> {
+    /// Rules 7 frees holdings at the end of the day, and rules 9 after every command.
+    pub(super) fn free_holdings(&mut self) {
+        for key @ (account, instrument) in self.holdings.clone() {
+            let is_set = self.risk.contains_key(&key) || self.permissions.contains_key(&key);
+            let held = self.holding(wire::AccountId(account), InstrumentId(instrument));
+            let is_empty = super::Position { day_volume: 0, ..held } == super::Position::default();
+            if !is_set && is_empty && (held.day_volume == 0 || self.markets[&instrument].is_delisted) {
+                self.holdings.remove(&key);
+                self.volumes.remove(&key);
+            }
+        }
+    }
+
+    fn close_day(&mut self, c: &EndDay) -> Result<(), RejectReason> {
         for (id, known) in self.instruments.clone() {
             if self.is_scheduled()
                 && known.terms.phase == Phase::ClosingAuction
@@ -479,17 +494,25 @@ impl Model {
             }
         }
         self.instruments.values_mut().for_each(|known| known.settle_prices(self.last_trade));
-        self.volumes.clear();
         self.trades.clear();
-        for key @ (account, instrument) in self.holdings.clone() {
-            let is_set = self.risk.contains_key(&key) || self.permissions.contains_key(&key);
-            if self.rules >= 7
-                && !is_set
-                && self.holding(wire::AccountId(account), InstrumentId(instrument))
-                    == super::Position::default()
+        Ok(())
+    }
+
+    fn end_day(&mut self, c: &EndDay) -> Result<(), RejectReason> {
+        if self.rules >= 9 && self.attached.get().value::<wire::attachment::KeepPhases>().is_some() {
+            for id in
+                self.open_where(|o| o.ask.tif == wire::command::TimeInForce::Day || o.ask.is_immediate())
             {
-                self.holdings.remove(&key);
+                self.cancel_resting(id, CancelReason::Expired, ClOrdId::default());
             }
+            self.instruments.values_mut().for_each(|known| known.prices.centre = known.reference);
+        } else {
+            self.close_day(c)?;
+        }
+        self.volumes.clear();
+        self.mass_cancels.clear();
+        if self.rules >= 7 {
+            self.free_holdings();
         }
         if self.fault != Some(super::Fault::ClOrdIdsNeverFreed) {
             let open: Vec<u64> = self.orders.iter().map(|o| o.id).collect();

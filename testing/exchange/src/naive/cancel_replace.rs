@@ -338,6 +338,18 @@ impl Model {
             (_, _, Some(_)) => Err(RejectReason::UnknownOrder),
             _ => Ok(ids),
         });
+        let has_key = self.rules >= 9
+            && !is_of_participant
+            && delay.is_none()
+            && self.attached.get().value::<wire::attachment::IdempotentCancel>().is_some();
+        let recent =
+            self.mass_cancels.iter().rev().filter(|(first, _)| has_key && { first.session } == session);
+        let first = recent.take(64).find(|(first, _)| { first.cl_ord_id } == { c.cl_ord_id }).copied();
+        let selected = selected.and_then(|ids| match first {
+            None => Ok(ids),
+            Some((first, _)) if (first.scope, first.instrument) == (scope, c.instrument) => Ok(Vec::new()),
+            Some(_) => Err(RejectReason::DuplicateClOrdId),
+        });
         let ids = match selected {
             Ok(ids) => ids,
             Err(reason) => {
@@ -360,7 +372,10 @@ impl Model {
         for id in &ids {
             self.cancel_resting(*id, CancelReason::MassCancel, ClOrdId::default());
         }
-        let count = u32::try_from(ids.len()).expect("orders are few");
+        let count = first.map_or(u32::try_from(ids.len()).expect("orders are few"), |(_, count)| count);
+        if has_key && first.is_none() {
+            self.mass_cancels.push((*c, count));
+        }
         self.report(session, MassCancelled { request: c.cl_ord_id, count, scope, reserved: [0; 7] });
     }
 }

@@ -155,6 +155,10 @@ pub struct Model {
     volumes: BTreeMap<(u32, u32), u64>,
     shares: BTreeMap<u32, i128>,
     holdings: BTreeSet<(u32, u32)>,
+    /// Under rules 9: the day's mass cancels with an idempotency key, and how many orders each cancelled.
+    mass_cancels: Vec<(wire::command::MassCancel, u32)>,
+    /// Under rules 9: the last report that each session's client has read.
+    confirmed: BTreeMap<u32, u32>,
     /// By account, and instrument or all.
     risk: BTreeMap<(u32, u32), RiskLimits>,
     /// Participants that are not verified.
@@ -245,6 +249,8 @@ impl Model {
             volumes: BTreeMap::new(),
             shares: BTreeMap::new(),
             holdings: BTreeSet::new(),
+            mass_cancels: Vec::new(),
+            confirmed: BTreeMap::new(),
             risk: BTreeMap::new(),
             unverified: BTreeMap::new(),
             permissions: BTreeMap::new(),
@@ -291,6 +297,9 @@ impl Model {
             self.instruments.clone().into_keys().for_each(|id| self.report_unfunded(InstrumentId(id)));
         }
         self.end_calls();
+        if self.rules >= 9 {
+            self.free_holdings();
+        }
         self.forget_ids();
         if let AnyCommand::Extra(_) = command {
             self.report_unfunded_of_events();
@@ -320,6 +329,9 @@ impl Model {
         self.pull_disconnected();
         self.cancel_disconnected();
         self.report_unfunded_of_events();
+        if self.rules >= 9 {
+            self.free_holdings();
+        }
         std::mem::take(&mut self.out)
     }
 

@@ -164,12 +164,10 @@ impl Model {
         if self.rules < 3 && self.cl_ord_ids_left() < self.orders.len() + 1 + could_rest {
             return Err(RejectReason::BookFull);
         }
-        let is_within_share =
-            self.holdings.contains(&(account, ask.instrument.0)) || self.may_add_holding(order.participant);
         if self.checks(ask.instrument) != Checks::None
-            && !(self.has_holding(account, ask.instrument) && is_within_share)
+            && !self.holdings.contains(&(account, ask.instrument.0))
         {
-            return Err(RejectReason::BookFull);
+            self.check_new_holding(order.participant)?;
         }
         Ok(())
     }

@@ -113,15 +113,18 @@ impl Model {
         !self.rules_7.customers.contains_key(&participant) || Some(taken) < share.map(|share| share as usize)
     }
 
-    pub(super) fn may_add_holding(&self, participant: u32) -> bool {
-        let taken = self
-            .holdings
-            .iter()
-            .filter(|(account, _)| self.account_owner(*account) == Some(participant))
-            .count();
-        let has_room = taken + self.holdings.len() < self.limits.holdings as usize;
-        !self.rules_7.customers.contains_key(&participant)
-            || has_room && self.is_within_share(participant, taken, |terms| terms.holdings)
+    pub(super) fn check_new_holding(&self, participant: u32) -> Result<(), RejectReason> {
+        let own =
+            self.holdings.iter().filter(|(account, _)| self.account_owner(*account) == Some(participant));
+        let taken = if self.rules_7.customers.contains_key(&participant) { own.count() } else { 0 };
+        if !self.is_within_share(participant, taken, |terms| terms.holdings) {
+            return Err(if self.rules >= 9 { RejectReason::PositionLimit } else { RejectReason::BookFull });
+        }
+        if taken + self.holdings.len() < self.limits.holdings as usize {
+            Ok(())
+        } else {
+            Err(RejectReason::BookFull)
+        }
     }
 
     pub(super) fn self_trade_of(&self, order: &super::Order) -> SelfTrade {

@@ -48,6 +48,9 @@ impl Model {
         if reset && self.rules >= 2 {
             self.numbers_began.insert(session.0, self.now);
         }
+        if reset {
+            self.repeat_unconfirmed(session);
+        }
         let was_reset = self.rules >= 2 && self.numbers_began.contains_key(&session.0);
         let before = self.owners.insert(session.0, self.sender);
         self.set_disconnect_rule(session, c.cancel);
@@ -131,7 +134,17 @@ impl Model {
         }
     }
 
+    /// Rules 9: what the client has not confirmed counts as not delivered.
+    fn repeat_unconfirmed(&mut self, session: SessionId) {
+        if let Some((read, delivery)) =
+            self.confirmed.remove(&session.0).zip(self.deliveries.get_mut(&session.0))
+        {
+            delivery.told = delivery.told.min(read);
+        }
+    }
+
     fn reset_numbers(&mut self, session: SessionId, act: OperatorAction) {
+        self.repeat_unconfirmed(session);
         let last = self.last_report(session);
         let was_owned = self.owners.remove(&session.0).is_some();
         if let Some(delivery) = self.deliveries.get_mut(&session.0) {
@@ -178,7 +191,13 @@ impl Model {
             && let Some(delivery) = self.deliveries.get_mut(&{ c.session }.0)
             && c.numbered >= delivery.numbered
         {
+            let known = self.confirmed.remove(&{ c.session }.0).unwrap_or(delivery.told);
             delivery.told = { c.told }.0.min(last);
+            if let Some(wire::attachment::ConfirmedReport(read)) =
+                self.attached.get().value().filter(|_| self.rules >= 9)
+            {
+                self.confirmed.insert({ c.session }.0, known.max(read.0).min(delivery.told));
+            }
             (delivery.marked, delivery.numbered) = (c.numbered, c.numbered);
             delivery.doubtful = delivery.doubtful.max(delivery.told);
         }

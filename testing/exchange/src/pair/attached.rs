@@ -4,7 +4,10 @@ use super::generator::act;
 use super::{Draw, Generator, OwnedCommand};
 use crate::naive::Model;
 use crate::support::cl_ord_id;
-use wire::attachment::{Amount, CancelAfter, FirstAttempt, KillSwitch, NamedOrder, OwnSwitch, ShortSale};
+use wire::attachment::{
+    Amount, CancelAfter, ConfirmedReport, FirstAttempt, IdempotentCancel, KeepPhases, KillSwitch, NamedOrder,
+    OwnSwitch, ShortSale,
+};
 use wire::auction::{Corridor, PriceControls};
 use wire::command::{MassCancel, MassScope, NewOrder, Side, Terms};
 use wire::event::OrderView;
@@ -13,7 +16,7 @@ use wire::quotes::{
     EntryName, Protection, PullAtHalt, PullOnDisconnect, QuantityProtection, QuoteAction, QuoteEntry,
     QuoteSide,
 };
-use wire::{AttachmentKind, InstrumentId, Money, Nanos, OrderId, Price, Qty, Rules, SessionId};
+use wire::{AttachmentKind, InstrumentId, Money, Nanos, OrderId, Price, Qty, ReportSeq, Rules, SessionId};
 use zerocopy::IntoBytes;
 
 /// Narrow corridors and short calls, rarely invalid ones.
@@ -111,6 +114,21 @@ fn for_participant(model: &Model, request: MassCancel, d: &mut Draw) -> OwnedCom
         command.with(&NamedOrder(order.map_or(OrderId(1), |(_, order)| order.order)))
     } else {
         command
+    }
+}
+
+/// Gives some commands the attachments of rules 9.
+pub(super) fn with_rules_9(command: OwnedCommand, d: &mut Draw) -> OwnedCommand {
+    match command {
+        OwnedCommand::EndDay(_) if d.one_in(3) => command.with(&KeepPhases(1)),
+        OwnedCommand::SessionMark(_) if !d.one_in(4) => {
+            command.with(&ConfirmedReport(ReportSeq(d.below(200) as u32)))
+        }
+        OwnedCommand::MassCancel(request) if d.one_in(2) => {
+            let request = MassCancel { cl_ord_id: cl_ord_id(d.of(&["key-1", "key-2", "key-3"])), ..request };
+            OwnedCommand::from(request).with(&IdempotentCancel(request.instrument))
+        }
+        other => other,
     }
 }
 

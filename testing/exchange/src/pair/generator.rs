@@ -179,6 +179,11 @@ impl Generator {
         self.further_sessions =
             if has_rules_6 { self.further_sessions(model, &mut d.fork()) } else { Vec::new() };
         let command = if has_rules_6 { self.command(model, &mut d.fork()) } else { self.command(model, d) };
+        let command = if self.latest >= Rules(9) {
+            super::attached::with_rules_9(command, &mut d.fork())
+        } else {
+            command
+        };
         let command = if self.latest >= Rules(2) { extended(command, d) } else { command };
         if has_rules_6
             && matches!(command, OwnedCommand::SetPhase(_) | OwnedCommand::EndDay(_))

@@ -84,3 +84,30 @@ fn steps_of_the_calendar_that_were_due_during_an_outage_follow_after_it() {
     cluster.stop().unwrap();
     drop(directory);
 }
+
+#[test]
+fn an_exchange_that_never_closes_ends_its_day_and_trades_on() {
+    let clock = Clock::start();
+    let running = Cluster::start(&LocalPlan { more: TIMING.to_owned(), ..LocalPlan::default() });
+    let mut client = Client::log_on(running.fix_addresses()[0]);
+    client.order("today");
+    client.wait_for_report("today", '0');
+    let path = running.cluster.configuration().path.clone();
+    let directory = running.stop_and_leave();
+
+    let end = seconds(clock.now()) + 2;
+    let calendar = format!("[calendar]\nzone = \"UTC\"\nend_of_day = \"{}\"\n", time_of(end));
+    std::fs::write(&path, std::fs::read_to_string(&path).unwrap() + &*calendar).unwrap();
+    while seconds(clock.now()) <= end {
+        std::thread::park_timeout(Duration::from_millis(50));
+    }
+    let mut cluster = LocalCluster::start(Configuration::load(&path).unwrap(), binaries()).unwrap();
+    cluster.wait_until_ready(&Shutdown::default()).unwrap();
+    let gateway = cluster.configuration().nodes.iter().find_map(|node| node.fix).unwrap();
+    let mut client = Client::log_on(gateway);
+    client.wait_for_report("today", 'C');
+    client.order("today");
+    client.wait_for_report("today", '0');
+    cluster.stop().unwrap();
+    drop(directory);
+}

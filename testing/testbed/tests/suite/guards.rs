@@ -291,3 +291,41 @@ fn a_script_sets_bands_keeps_a_halt_repeats_a_deposit_of_shares_and_reads_why_it
     instruct(&operator, "instruments/phase", json!({ "phase": "continuous", "keepHalts": true }));
     assert_eq!(place(order("AMZN", "buy", "1", "200.00")).body["code"], "tradingPhase");
 }
+
+#[test]
+fn a_bot_retries_a_mass_cancel_elsewhere_and_sees_reasons_and_listed_instruments() {
+    let venue = Venue::start("");
+    venue.done("trust", json!({}));
+    let token = venue.create("users:1", &[("USD", "100000")]).1;
+    let (here, there) = (venue.customer(1, &token), venue.customer(2, &token));
+    let bid = || {
+        post(&here, "/v1/order", &order("AMZN", "buy", "1", "200.00")).body["id"].as_str().unwrap().to_owned()
+    };
+    let cancel_all = |node: &HttpClient, query: &str| {
+        let mut answer = None;
+        wait::until("an answer", || {
+            answer.insert(node.request("DELETE", &format!("/v1/order{query}"), Some("once"), "")).status
+                != 503
+        });
+        answer.unwrap().body
+    };
+    let old = bid();
+    assert_eq!(cancel_all(&here, "?symbol=AMZN")["cancelled"], 1);
+    let new = bid();
+    assert_eq!(cancel_all(&there, "?symbol=AMZN")["cancelled"], 1);
+    assert_eq!(cancel_all(&there, "")["code"], "idempotencyKeyReused");
+    assert_eq!(here.get(&format!("/v1/order/{old}")).body["cancelReason"], "massCancel");
+    assert_eq!(here.get(&format!("/v1/order/{new}")).body["status"], "new");
+    let market = json!({ "symbol": "AMZN", "side": "buy", "quantity": "1", "price": "200.00", "timeInForce": "immediateOrCancel" });
+    assert_eq!(post(&here, "/v1/order", &market).body["cancelReason"], "immediateRemainder");
+
+    venue.done("instruments/change", json!({ "symbol": "AMZN", "delisted": true }));
+    for (path, field) in [("instruments", "instruments"), ("ticker", "tickers")] {
+        let count = |query: &str| list(&here.get(&format!("/v1/marketdata/{path}{query}")).body, field).len();
+        wait::until("AMZN is left out", || count("?includeDelisted=false") + 1 == count(""));
+    }
+    let overview = venue.operator(1, "anna").get("/admin/v1/overview").body;
+    let participants =
+        list(&overview, "limits").iter().find(|limit| limit["name"] == "participants").cloned();
+    assert!(participants.is_none_or(|limit| limit["used"].as_u64() < Some(100)), "{overview}");
+}

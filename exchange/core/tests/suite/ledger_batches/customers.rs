@@ -169,13 +169,20 @@ fn revoked_keys_count_against_no_limit() {
 #[test]
 fn one_customer_cannot_fill_the_holdings_and_unused_ones_are_free_the_next_day() {
     let (mut books, [anna, ben]) = with_two_customers();
+    // The day's volume keeps a holding, which a round trip against Ben leaves without shares.
+    books.give_shares(ben.account, 10);
     let take = |books: &mut Books, number: u32| {
         let (name, id) = (format!("users:4711:{number}"), format!("b{number}"));
         assert!(books.can_open(anna, &name));
         books.deposit(&name, EUR, 1_000_000, None);
-        let answer = books.trade(Customer { account: books.account(&name), ..anna }, &id, Side::Buy, 10);
-        books.0.send_with(&cancel(anna.key, &format!("c{number}"), &id, Side::Buy), &Agent(WEB));
-        answer[0].contains("accepted")
+        let anna = Customer { account: books.account(&name), ..anna };
+        let is_accepted = books.trade(anna, &id, Side::Buy, 10)[0].contains("accepted");
+        if is_accepted {
+            books.trade(ben, &format!("s{number}"), Side::Sell, 10);
+            books.trade(anna, &format!("s{number}"), Side::Sell, 10);
+            books.trade(ben, &id, Side::Buy, 10);
+        }
+        is_accepted
     };
     let taken = (0..LIMITS.holdings).take_while(|number| take(&mut books, *number)).count();
     assert_eq!(taken as u32, LIMITS.holdings / 2);
@@ -192,6 +199,20 @@ fn one_customer_cannot_fill_the_holdings_and_unused_ones_are_free_the_next_day()
     let again = (100..100 + LIMITS.holdings).take_while(|number| take(&mut books, *number)).count();
     assert_eq!(again, taken - 1, "one has shares");
     assert_eq!(books.trade(ben, "large", Side::Buy, 30), ["large refused: OrderQtyLimit"]);
+}
+
+#[test]
+fn a_holding_is_freed_when_its_last_order_ends_and_a_used_up_quota_is_a_final_rejection() {
+    let (mut books, [anna, _]) = with_two_customers();
+    books.set_terms(anna.participant, CustomerTerms { holdings: 1, ..CustomerTerms::UNSET });
+    assert!(books.can_open(anna, "users:4711:other"));
+    books.deposit("users:4711:other", EUR, 1_000_000, None);
+    let other = Customer { account: books.account("users:4711:other"), ..anna };
+    assert_eq!(books.trade(anna, "a", Side::Buy, 10), ["a accepted"]);
+    assert_eq!(books.trade(other, "b", Side::Buy, 10), ["b refused: PositionLimit"]);
+    books.0.send_with(&cancel(anna.key, "c", "a", Side::Buy), &Agent(WEB));
+    books.assert_survives_a_snapshot();
+    assert_eq!(books.trade(other, "b", Side::Buy, 10), ["b accepted"]);
 }
 
 #[test]

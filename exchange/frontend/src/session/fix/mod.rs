@@ -6,6 +6,7 @@ mod deferred;
 mod inbound;
 mod poss_dup;
 mod recall;
+mod receipts;
 mod rejection_log;
 mod report_numbers;
 
@@ -16,6 +17,7 @@ use fix::tags::{self, msg_type};
 use fix::{Config, MemoryOutbox, Session};
 use poss_dup::PossDupRequests;
 use recall::MessageRecall;
+use receipts::Receipts;
 use rejection_log::RecordingOutbox;
 use std::fmt;
 use wire::event::SessionNumbers;
@@ -37,6 +39,7 @@ pub(crate) struct FixSession {
     /// The session's last event before this gateway took it over.
     last_inherited: ReportSeq,
     pub(super) recall: Option<Box<MessageRecall>>,
+    pub(super) receipts: Receipts,
     /// Requests below this MsgSeqNum were sent to a gateway that failed, so its responses are unknown.
     orphaned_below: u64,
     /// Requests below this MsgSeqNum either reached the exchange or were rejected by another gateway. Only
@@ -63,6 +66,7 @@ impl FixSession {
             rejected_logons: 0,
             last_inherited: ReportSeq(0),
             recall: None,
+            receipts: Receipts::default(),
             orphaned_below: 0,
             uncertain_below: 0,
             poss_dup: PossDupRequests::default(),
@@ -187,6 +191,7 @@ impl FixSession {
         {
             let sent = DeliveryMark { report: event.header().report, seq: self.session.next_out() - 1 };
             self.session.outbox_mut().note_report(sent);
+            self.receipts.schedule(now);
         }
         Ok(())
     }

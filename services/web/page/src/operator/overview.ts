@@ -14,7 +14,7 @@ export interface Overview {
   approvals: number;
   trusted: boolean;
   alerts: string[];
-  limits: { name: string; used: number; limit: number }[];
+  limits: { name: string; used: number; free: number; limit: number }[];
   /** Absent until the web node has heard the others. */
   cluster: ClusterState | null;
 }
@@ -41,8 +41,8 @@ function nodes(cluster: ClusterState, phases: Phases) {
   return [make('p', { class: `health ${kind}` }, text), table(['Node', 'State', '>Lag', 'Problems'], cluster.nodes.map(row), '')];
 }
 
-function limitRow({ name, used, limit }: Overview['limits'][number]) {
-  const percent = Math.floor((100 * used) / Math.max(limit, 1));
+function limitRow({ name, used, free, limit }: Overview['limits'][number]) {
+  const percent = Math.floor((100 * used) / Math.max(used + free, 1));
   const fields = [{ name: 'value', label: 'New limit', kind: 'integer', value: 2 * limit, hint: 'At most four times the present one. It cannot be lowered again.' } as const];
   const bar = make('span', { class: 'bar', style: `--share: ${percent}%` });
   const label = name.replaceAll('_', ' ');
